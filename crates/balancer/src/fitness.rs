@@ -448,10 +448,10 @@ impl Fitness {
         if !is_fresh {
             return;
         }
-        let is_of_edge = EDGES.contains(&(beacon.report.member as usize));
+        let member = beacon.report.member as usize;
         sender.note_clock(now, beacon.stamp);
         sender.note_beacon(now, path, from, beacon.report);
-        if is_of_edge {
+        if EDGES.contains(&member) {
             self.further.note_sightings(now, &beacon.sightings);
         }
         for report in beacon.paths {
@@ -461,7 +461,7 @@ impl Fitness {
             self.parties.learn_server(trunk.into());
         }
         for message in beacon.lease {
-            self.take_lease_message(now, message);
+            self.take_lease_message(now, member, message);
         }
         for report in beacon.relayed {
             if let Some(author) = self.neighbour_mut(report.member) {

@@ -109,6 +109,26 @@ pub(crate) struct EngineSide<E> {
     wake_at: Instant,
 }
 
+impl<E> EngineSide<E> {
+    pub(crate) fn does_gate_hear_backup(&self) -> bool {
+        self.backup_to.is_some_and(|site| self.peers.contains(&(site, true)))
+    }
+
+    /// Whether what the gate last said still holds.
+    pub(crate) fn is_gate_heard(&mut self, now: Instant) -> bool {
+        self.uplinks.as_mut().is_none_or(|uplinks| uplinks.hears_gate(now))
+    }
+
+    /// An engine of a large site clears the record of the other site's absence only while the gate
+    /// hears that site. So the record stands while the gate says that it does not.
+    fn review_siblings(&mut self, now: Instant) {
+        if self.uplinks.is_some() {
+            let may_clear_record = self.does_gate_hear_backup() || !self.is_gate_heard(now);
+            self.lease.note_siblings(now, may_clear_record);
+        }
+    }
+}
+
 impl<E: EngineCore> EngineSide<E> {
     pub(crate) fn new(
         now: Instant,
@@ -195,6 +215,7 @@ impl<E: EngineCore> EngineSide<E> {
     pub(crate) fn wake(&mut self, now: Instant, pending: &mut Pending) {
         let silent = self.uplinks.as_mut().map(|uplinks| uplinks.ping(now, pending));
         silent.into_iter().flatten().for_each(|news| self.take_news(news, pending));
+        self.review_siblings(now);
         if self.wake_at <= now || self.core.has_outputs() {
             pending.for_engine(engine::Input::Wake);
         }
@@ -236,6 +257,7 @@ impl<E: EngineCore> EngineSide<E> {
                 }
                 (self.is_refilling, self.condition) = (*is_refilling, condition.clone());
                 self.note_alive(alive);
+                self.review_siblings(now);
                 self.renew_doubt(now, pending);
                 if self.awaits_merge(now) {
                     self.hold.begin(now);

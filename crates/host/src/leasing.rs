@@ -40,6 +40,8 @@ pub(crate) struct Claimant {
     pub(crate) peer: SiteId,
     /// The site has no other process with an engine.
     pub(crate) is_sole: bool,
+    /// The site's gate hears the other site.
+    pub(crate) does_gate_hear_peer: bool,
 }
 
 impl Lease {
@@ -83,13 +85,15 @@ impl Lease {
         if edges.is_fenced(now, claimant.here) {
             holder.handle_input(now, Input::HandOver(site));
         }
+        let mut has_peer_caught_up = false;
         if edges.is_fenced(now, claimant.peer) {
             holder.handle_input(now, Input::PeerGivenUp);
         } else if holder.is_peer_heard(now) {
             holder.handle_input(now, Input::HandOver(site.other()));
-            holder.handle_input(now, Input::PeerCaughtUp);
+            // The other engines of this site learn from the gate that the record may be cleared.
+            has_peer_caught_up = claimant.is_sole || claimant.does_gate_hear_peer;
         }
-        holder.handle_input(now, Input::Ask);
+        holder.handle_input(now, Input::Ask { has_peer_caught_up });
         let holds_own = holder.may_act(now, site);
         self.has_held |= holds_own;
         self.is_enforced |= holds_own && edges.enforce_lease();
@@ -97,9 +101,17 @@ impl Lease {
             holds_own,
             is_lost: self.has_held && !holds_own,
             holds_other: holder.may_act(now, site.other()),
-            needs_no_vote: holder.needs_no_vote(),
+            needs_no_vote: holder.needs_no_vote(now),
             is_enforced: self.is_enforced,
             messages: std::iter::from_fn(|| holder.poll_output()).collect(),
+        }
+    }
+
+    /// Tells the holder whether another engine of this site may be clearing the record of the other
+    /// site's absence.
+    pub(crate) fn note_siblings(&mut self, now: Instant, may_clear_record: bool) {
+        if let Some(holder) = &mut self.holder {
+            holder.handle_input(now, Input::Siblings { may_clear_record });
         }
     }
 

@@ -120,6 +120,7 @@ impl<E> EngineSide<E> {
         nonce: u64,
         seen: Option<&SitesSeen>,
     ) -> Option<LeaseReport> {
+        let does_gate_hear_peer = self.does_gate_hear_backup() && self.is_gate_heard(now);
         let edges = self.edges.as_ref()?;
         if !edges.enforce_lease() {
             self.lease.suspend();
@@ -129,6 +130,7 @@ impl<E> EngineSide<E> {
             here: self.here,
             peer: self.backup_to?,
             is_sole: self.uplinks.is_none(),
+            does_gate_hear_peer,
         };
         // Only the gate's condition makes a pong carry a report.
         self.condition.as_ref()?;

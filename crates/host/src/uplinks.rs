@@ -155,15 +155,21 @@ impl Uplinks {
 
     /// Whether this engine lacks the replicas to commit in some partition.
     pub(crate) fn is_stuck(&mut self, now: Instant) -> bool {
-        let is_timely =
-            |uplink: &Uplink| self.pinged_at.is_none() || now.since(uplink.heard_at) < LATE_AFTER;
-        let answers = |replica| {
-            let uplink = self.by_replica.get(&replica).and_then(|link| self.up.get(link));
-            !self.seated.contains(&replica) || uplink.is_some_and(is_timely)
-        };
+        let answers = |replica| !self.seated.contains(&replica) || self.is_timely(now, replica);
         let views = self.views.values().filter(|view| view.slots != SlotSet::NONE);
         let worst = views.map(|view| Reach::of(&view.members, answers)).min();
         self.gap.note(now, worst.unwrap_or(Reach::All), Duration::ZERO)
+    }
+
+    fn is_timely(&self, now: Instant, replica: ReplicaId) -> bool {
+        let uplink = self.by_replica.get(&replica).and_then(|link| self.up.get(link));
+        uplink.is_some_and(|it| self.pinged_at.is_none() || now.since(it.heard_at) < LATE_AFTER)
+    }
+
+    /// Whether the process that keeps the gate answers its pings. Without enough other replicas,
+    /// this engine could not tell whether that process has been deposed.
+    pub(crate) fn hears_gate(&mut self, now: Instant) -> bool {
+        self.gatekeeper().is_some_and(|replica| self.is_timely(now, replica)) && !self.is_stuck(now)
     }
 
     /// Whether the frames of most members come late, so that another engine reaches them better.

@@ -6,6 +6,9 @@
 //!
 //! A site gives its vote only to the other site's claim on that site's own calls. So a takeover
 //! needs the witness, and a site that restarts can renew its own lease at once.
+//!
+//! A site of several hosts has a holder in each engine, and any of them can clear the record of an
+//! absence. So each relies on that record only as long as [`Input::Siblings`] allows it.
 
 use std::collections::VecDeque;
 
@@ -34,13 +37,20 @@ pub struct Config {
 #[derive(Clone, Copy, Debug)]
 pub enum Input {
     /// The site is to ask both voters now. It has to do so several times within a lease.
-    Ask,
+    Ask {
+        /// The other site runs and has fetched its copies, so a record of its absence is cleared.
+        has_peer_caught_up: bool,
+    },
     /// A message has arrived. One for another receiver is ignored.
     Message(Message),
     /// This site gives the calls of a home site to the other site.
     HandOver(Site),
-    /// The other site has returned and has fetched its copies, so it may take over again.
-    PeerCaughtUp,
+    /// What one of several holders knows of the others. It needs this several times within a lease.
+    Siblings {
+        /// One of them may be clearing the record of the other site's absence. This holder then
+        /// forgets the record, and believes it again only if the witness still has it later.
+        may_clear_record: bool,
+    },
     /// The edges have given the other site up. While the witness is away, this one then takes over
     /// if that site is silent.
     PeerGivenUp,
@@ -56,15 +66,6 @@ pub(crate) struct Answered {
     pub(crate) echo: Stamp,
 }
 
-/// What this site and the witness have recorded about the other site.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum PeerRecord {
-    None,
-    Absent,
-    /// This site has dropped the record at that time, and waits for the witness to do so too.
-    Clearing(Instant),
-}
-
 /// The lease of one site. Drain [`Holder::poll_output`] after each input.
 #[derive(Clone, Debug)]
 pub struct Holder {
@@ -73,7 +74,14 @@ pub struct Holder {
     /// For each home site, the epoch of the newest lease and its end.
     pub(crate) leases: [Option<(Epoch, Instant)>; 2],
     pub(crate) answered: [Option<Answered>; 2],
-    pub(crate) peer_record: PeerRecord,
+    /// The other site is on record as absent, so this one acts without a lease.
+    pub(crate) has_record: bool,
+    /// The witness's last reply said that it has that record.
+    pub(crate) witness_has_record: bool,
+    /// Until then a request to clear the record may be under way to the witness.
+    pub(crate) believes_record_from: Instant,
+    /// When this holder last had [`Input::Siblings`].
+    pub(crate) siblings_seen_at: Instant,
     /// From when the witness counts as silent, unless it answers again.
     pub(crate) witness_silent_from: Instant,
     /// Both sites have missed the witness, and it has not answered this site since.
@@ -93,10 +101,13 @@ impl Holder {
         Self {
             config,
             witness_silent_from: votes.votes_from,
+            believes_record_from: votes.votes_from,
             votes,
             leases: [None; 2],
             answered: [None; 2],
-            peer_record: PeerRecord::None,
+            has_record: false,
+            witness_has_record: false,
+            siblings_seen_at: now,
             is_witness_away: !config.has_witness,
             witness_hears_peer: false,
             takes_over_from: now,
@@ -115,14 +126,18 @@ impl Holder {
     pub fn may_act(&self, now: Instant, home: Site) -> bool {
         let epoch = self.votes.epochs[home];
         let has_lease = self.leases[home].is_some_and(|(of, until)| of == epoch && now < until);
-        self.claim(now, home) == Some(epoch) && (has_lease || self.needs_no_vote())
+        self.claim(now, home) == Some(epoch) && (has_lease || self.needs_no_vote(now))
     }
 
     /// Whether this site goes on without the other two voters, because one of them is on record as
     /// away.
     #[must_use]
-    pub fn needs_no_vote(&self) -> bool {
-        self.peer_record == PeerRecord::Absent || self.is_witness_away
+    pub fn needs_no_vote(&self, now: Instant) -> bool {
+        self.has_record && !self.has_lost_siblings(now) || self.is_witness_away
+    }
+
+    fn has_lost_siblings(&self, now: Instant) -> bool {
+        !self.config.is_sole && now.since(self.siblings_seen_at) >= self.votes.timing.lease
     }
 
     /// Whether the witness is on record as away, so that a partition can split calls.
@@ -144,8 +159,11 @@ impl Holder {
 
     /// Takes one input.
     pub fn handle_input(&mut self, now: Instant, input: Input) {
+        if self.has_lost_siblings(now) {
+            self.forget_record(now);
+        }
         match input {
-            Input::Ask => self.ask(now),
+            Input::Ask { has_peer_caught_up } => self.ask(now, has_peer_caught_up),
             Input::Message(message) if message.receiver() != Some(self.site()) => {}
             Input::Message(Message::Request { request, .. }) => self.handle_request(now, &request),
             Input::Message(Message::Reply { voter, reply, .. }) => {
@@ -160,9 +178,10 @@ impl Holder {
                     self.takes_over_from = now + self.votes.timing.settle;
                 }
             }
-            Input::PeerCaughtUp => {
-                if self.peer_record == PeerRecord::Absent {
-                    self.peer_record = PeerRecord::Clearing(now);
+            Input::Siblings { may_clear_record } => {
+                self.siblings_seen_at = now;
+                if may_clear_record {
+                    self.forget_record(now);
                 }
             }
             Input::PeerGivenUp if self.is_witness_away => self.take_over_alone(now),
@@ -203,16 +222,25 @@ impl Holder {
     fn take_over_alone(&mut self, now: Instant) {
         if self.votes.is_silent(now, self.site().other()) && !self.has_peer_answered(now) {
             self.votes.learn(Site::BOTH.map(|home| self.claim(now, home).unwrap_or_default()));
-            self.peer_record = PeerRecord::Absent;
+            self.has_record = true;
         }
     }
 
-    fn ask(&mut self, now: Instant) {
-        let peer = match self.peer_record {
-            PeerRecord::None if self.votes.is_silent(now, self.site().other()) => PeerState::Silent,
-            PeerRecord::None => PeerState::Present,
-            PeerRecord::Absent => PeerState::Absent,
-            PeerRecord::Clearing(_) => PeerState::Returned,
+    fn forget_record(&mut self, now: Instant) {
+        self.has_record = false;
+        self.believes_record_from = self.believes_record_from.max(now + self.votes.timing.lease);
+    }
+
+    fn ask(&mut self, now: Instant, has_peer_caught_up: bool) {
+        let peer = if has_peer_caught_up && (self.has_record || self.witness_has_record) {
+            self.forget_record(now);
+            PeerState::Returned
+        } else if self.has_record {
+            PeerState::Absent
+        } else if self.votes.is_silent(now, self.site().other()) {
+            PeerState::Silent
+        } else {
+            PeerState::Present
         };
         let witness = self.config.has_witness.then_some(Voter::Witness);
         for voter in [Voter::Peer].into_iter().chain(witness) {
@@ -262,25 +290,14 @@ impl Holder {
         }
         self.is_witness_away |= reply.misses_witness && now >= self.witness_silent_from;
         if voter == Voter::Witness {
-            if before.is_none_or(|it| now.since(it.asked_at) > self.votes.timing.lease / 2) {
+            if before.is_none_or(|it| asked_at.since(it.asked_at) > self.votes.timing.settle) {
                 self.takes_over_from = now + self.votes.timing.settle;
             }
             self.witness_silent_from = now + self.votes.timing.takeover_after;
             self.is_witness_away = false;
             self.witness_hears_peer = reply.is_peer_heard;
-            self.follow_record(asked_at, reply.is_peer_absent);
+            self.witness_has_record = reply.is_peer_absent;
+            self.has_record |= reply.is_peer_absent && asked_at >= self.believes_record_from;
         }
-    }
-
-    /// Follows what the witness says of its record, in the reply to a request sent at `asked_at`.
-    fn follow_record(&mut self, asked_at: Instant, is_peer_absent: bool) {
-        self.peer_record = match self.peer_record {
-            // Before that time, an earlier process's request to clear the record may still count.
-            PeerRecord::None if is_peer_absent && asked_at >= self.votes.votes_from => {
-                PeerRecord::Absent
-            }
-            PeerRecord::Clearing(since) if !is_peer_absent && asked_at > since => PeerRecord::None,
-            unchanged => unchanged,
-        };
     }
 }

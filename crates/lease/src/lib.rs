@@ -39,6 +39,11 @@ impl Timing {
         let period = failover_after / 15;
         Self { lease: 9 * period, takeover_after: 10 * period, settle: 3 * period }
     }
+
+    /// The age up to which an echo is recent. It allows for a round trip through both edges.
+    fn echo_max(self) -> Duration {
+        self.lease * 2 / 3
+    }
 }
 
 #[cfg(test)]

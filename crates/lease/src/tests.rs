@@ -23,6 +23,7 @@ struct Network {
     witness: Witness,
     has_witness: bool,
     starts: u64,
+    has_peer_caught_up: [bool; 2],
     /// The paths that lose everything, each from its sender to its receiver.
     cuts: Vec<(End, End)>,
 }
@@ -48,7 +49,15 @@ impl Network {
         let now = Instant(0);
         let sites = Site::BOTH.map(|site| start(now, site, 0, has_witness, timing()));
         let witness = Witness::new(now, timing(), 0);
-        let mut network = Self { now, sites, witness, has_witness, starts: 0, cuts: Vec::new() };
+        let mut network = Self {
+            now,
+            sites,
+            witness,
+            has_witness,
+            starts: 0,
+            has_peer_caught_up: [false; 2],
+            cuts: Vec::new(),
+        };
         network.pass(2_000);
         assert_eq!(network.actors(), [Some(A), Some(B)]);
         network
@@ -115,7 +124,8 @@ impl Network {
             self.now = self.now + Duration::from_millis(STEP_MS);
             if (self.now.0 / 1_000_000).is_multiple_of(ASKS_EVERY_MS) {
                 for site in Site::BOTH {
-                    self.input(site, Input::Ask);
+                    let has_peer_caught_up = self.has_peer_caught_up[site];
+                    self.input(site, Input::Ask { has_peer_caught_up });
                 }
             }
             if self.actors() != actors {
@@ -170,7 +180,7 @@ fn a_witness_that_starts_during_a_cut_link_votes_for_the_owners() {
 fn a_site_that_sends_but_hears_nothing_does_not_stay_in_charge() {
     let mut network = Network::new(true);
     network.cuts = vec![(Some(B), Some(A)), (W, Some(A))];
-    assert!(network.ms_until_all_are_at(B) <= 1_700);
+    assert!(network.ms_until_all_are_at(B) <= 1_800);
 }
 
 #[test]
@@ -209,7 +219,7 @@ fn a_survivor_outlives_the_witness_and_the_absent_site_cannot_take_over() {
 
     network.cuts.clear();
     network.pass(500);
-    network.input(B, Input::PeerCaughtUp);
+    network.has_peer_caught_up[B] = true;
     assert_eq!(network.pass(500), []);
     network.isolate(Some(B));
     assert!(network.ms_until_all_are_at(A) <= 1_200);
@@ -290,4 +300,28 @@ fn the_witness_tells_a_site_that_it_hears_the_other_one() {
     network.cut(Some(A), W);
     network.pass(1_000);
     assert!(!network.sites[B].is_peer_heard(network.now));
+}
+
+#[test]
+fn one_of_several_holders_forgets_the_record_when_it_hears_nothing_of_the_others() {
+    let mut network = Network::new(true);
+    let config =
+        Config { site: A, incarnation: 1, has_witness: true, is_sole: false, timing: timing() };
+    network.sites[A] = Holder::new(network.now, config);
+    network.isolate(Some(B));
+    let pass_with_siblings = |network: &mut Network| {
+        for _ in 0..10 {
+            network.input(A, Input::Siblings { may_clear_record: false });
+            network.pass(250);
+        }
+    };
+    pass_with_siblings(&mut network);
+    network.isolate(W);
+    pass_with_siblings(&mut network);
+    assert_eq!(network.actors(), [Some(A); 2]);
+
+    network.pass(1_000);
+    assert_eq!(network.actors(), [None; 2]);
+    pass_with_siblings(&mut network);
+    assert_eq!(network.actors(), [None; 2], "a sibling may have cleared the record meanwhile");
 }

@@ -82,7 +82,7 @@ impl Votes {
     pub(crate) fn accept(&mut self, now: Instant, request: &Request) -> bool {
         self.learn(request.epochs);
         let is_recent = request.echo.is_some_and(|echo| {
-            echo.incarnation == self.incarnation && now.since(echo.at) <= self.timing.lease / 2
+            echo.incarnation == self.incarnation && now.since(echo.at) <= self.timing.echo_max()
         });
         if !is_recent {
             return false;

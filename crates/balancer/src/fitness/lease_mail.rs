@@ -4,12 +4,13 @@
 //! a site ◄── ping, pong ──► an edge ◄── beacon ──► the witness, or the other edge and its site
 //! ```
 //! The messages ride on datagrams that leave anyway. An edge only passes them on, and a site uses
-//! both edges. The first witness is the third voter.
+//! both edges. The first witness is the third voter. An edge that does not reach the witness uses
+//! the other edge as a go-between.
 
 use lease::{Message, Site};
 use vocab::{Instant, SiteId};
 
-use super::{EDGES, Fitness, peer_of};
+use super::{EDGES, Fitness, Path, peer_of};
 
 /// The place of the voting witness among the members.
 const VOTER: usize = EDGES.len();
@@ -57,6 +58,10 @@ impl Fitness {
     /// Takes a message that a pong has brought. `reaches` says which sites answer this edge.
     pub(crate) fn pass_on(&mut self, message: Message, reaches: impl Fn(SiteId) -> bool) {
         let member = match message.receiver() {
+            None if self.needs_go_between(self.config.me) => {
+                self.mail.post(peer_of(self.config.me), message);
+                VOTER
+            }
             None => VOTER,
             Some(site) if reaches(self.site_id(site)) => self.config.me,
             Some(_) => peer_of(self.config.me),
@@ -64,17 +69,27 @@ impl Fitness {
         self.mail.post(member, message);
     }
 
-    /// Takes a message that a beacon has brought. The witness answers through both edges, because
+    /// Takes a message from a beacon of `sender`. The witness answers through both edges, because
     /// the path to one of them may be cut in that direction only.
-    pub(super) fn take_lease_message(&mut self, now: Instant, message: Message) {
-        let Some(witness) = &mut self.mail.witness else {
-            return self.mail.post(self.config.me, message);
-        };
-        if let Some(reply) = witness.answer(now, &message) {
-            for edge in EDGES {
-                self.mail.post(edge, reply);
+    pub(super) fn take_lease_message(&mut self, now: Instant, sender: usize, message: Message) {
+        if let Some(witness) = &mut self.mail.witness {
+            if let Some(reply) = witness.answer(now, &message) {
+                for edge in EDGES {
+                    self.mail.post(edge, reply);
+                }
             }
+            return;
         }
+        let (me, peer) = (self.config.me, peer_of(self.config.me));
+        self.mail.post(if message.receiver().is_some() { me } else { VOTER }, message);
+        if sender == VOTER && self.needs_go_between(peer) {
+            self.mail.post(peer, message);
+        }
+    }
+
+    fn needs_go_between(&self, edge: usize) -> bool {
+        let is_open = |path| self.is_within(self.exchange(edge, VOTER, path), self.times.hiccup);
+        self.has_witness() && !is_open(Path::Public) && !is_open(Path::Private)
     }
 
     /// The messages for the next pings, each with its site.

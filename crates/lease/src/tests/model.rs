@@ -13,7 +13,6 @@ use stateright::{Checker, HasDiscoveries, Model, Property};
 use vocab::Instant;
 
 use super::*;
-use crate::holder::PeerRecord;
 
 const TICK: Duration = Duration::from_secs(1);
 const TIMING: Timing = Timing {
@@ -44,6 +43,7 @@ struct Budget {
 #[derive(Clone, Debug)]
 struct World {
     sites: [Holder; 2],
+    sibling: Option<Sibling>,
     witness: Witness,
     /// The clocks of the two sites and of the witness.
     clocks: [Instant; 3],
@@ -53,6 +53,15 @@ struct World {
     sent: Vec<Message>,
     delayed: Vec<Message>,
     budget: Budget,
+}
+
+/// A second holder of the first site, which takes turns with the one in [`World::sites`].
+#[derive(Clone, Debug)]
+struct Sibling {
+    holder: Holder,
+    asks_at: Instant,
+    /// Whether the site's gate tells each holder that the other one may be clearing the record.
+    is_told: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -67,7 +76,10 @@ enum Action {
     Restart(End),
     /// A site hands the first site's calls over, if it owns them.
     HandOver(Site),
+    /// A site asks the witness to clear its record of the other one's absence.
     PeerCaughtUp(Site),
+    /// The sibling gets its turn.
+    Swap,
 }
 
 fn clock_of(end: End) -> usize {
@@ -80,6 +92,7 @@ impl World {
         let now = Instant(0);
         let mut world = Self {
             sites: Site::BOTH.map(|site| start(now, site, 0, true, timing)),
+            sibling: None,
             witness: Witness::new(now, timing, 0),
             clocks: [now; 3],
             asks_at: [now; 2],
@@ -87,17 +100,51 @@ impl World {
             delayed: Vec::new(),
             budget,
         };
+        world.run_without_loss(&Site::BOTH);
+        assert!(world.acts(A, A) && world.acts(B, B));
+        world
+    }
+
+    /// A deployment whose first site has two holders, which both have the other site on record as
+    /// absent.
+    fn with_siblings(timing: Timing, budget: Budget, is_told: bool) -> Self {
+        let mut world = Self::running(timing, budget);
+        let now = world.now(Some(A));
+        let [first, second] = [1, 2].map(|incarnation| {
+            let config = Config { site: A, incarnation, has_witness: true, is_sole: false, timing };
+            Holder::new(now, config)
+        });
+        world.sites[A] = first;
+        world.sibling = Some(Sibling { holder: second, asks_at: now, is_told });
+        for _ in 0..2 {
+            world.apply(Action::Swap);
+            world.run_without_loss(&[A]);
+        }
+        world.sites[B] = start(world.now(Some(B)), B, 1, true, timing);
+        assert!(world.sites[A].has_record);
+        assert!(world.sibling.as_ref().is_some_and(|sibling| sibling.holder.has_record));
+        world
+    }
+
+    fn run_without_loss(&mut self, askers: &[Site]) {
         for _ in 0..8 {
-            world.apply(Action::Tick(None));
-            for site in Site::BOTH {
-                world.apply(Action::Ask(site));
-                while !world.sent.is_empty() {
-                    world.apply(Action::Deliver);
+            self.apply(Action::Tick(None));
+            for site in askers {
+                self.apply(Action::Ask(*site));
+                while !self.sent.is_empty() {
+                    self.apply(Action::Deliver);
                 }
             }
         }
-        assert!(world.acts(A, A) && world.acts(B, B));
-        world
+    }
+
+    fn tell_siblings(&mut self, may_clear_record: bool) {
+        let (now, input) = (self.now(Some(A)), Input::Siblings { may_clear_record });
+        let Some(sibling) = &mut self.sibling else { return };
+        if sibling.is_told || !may_clear_record {
+            sibling.holder.handle_input(now, input);
+            self.sites[A].handle_input(now, input);
+        }
     }
 
     fn now(&self, end: End) -> Instant {
@@ -105,13 +152,24 @@ impl World {
     }
 
     fn acts(&self, site: Site, home: Site) -> bool {
-        self.sites[site].may_act(self.now(Some(site)), home)
+        let now = self.now(Some(site));
+        let does_sibling_act = |it: &Sibling| site == A && it.holder.may_act(now, home);
+        self.sites[site].may_act(now, home) || self.sibling.as_ref().is_some_and(does_sibling_act)
     }
 
     fn input(&mut self, site: Site, input: Input) {
         let now = self.now(Some(site));
         self.sites[site].handle_input(now, input);
         self.sent.extend(std::iter::from_fn(|| self.sites[site].poll_output()));
+        if self.sibling.is_some() {
+            // The record is the witness's, and a third holder leaves no room for more states.
+            self.sent.retain(|message| message.receiver().is_none());
+        }
+    }
+
+    fn ask(&mut self, site: Site, has_peer_caught_up: bool) {
+        self.asks_at[site] = self.now(Some(site)) + TICK;
+        self.input(site, Input::Ask { has_peer_caught_up });
     }
 
     fn deliver(&mut self, message: Message) {
@@ -141,11 +199,9 @@ impl World {
                 for end in [Some(A), Some(B), W].into_iter().filter(|end| Some(*end) != missed_by) {
                     self.clocks[clock_of(end)] = self.now(end) + TICK;
                 }
+                self.tell_siblings(false);
             }
-            Action::Ask(site) => {
-                self.asks_at[site] = self.now(Some(site)) + TICK;
-                self.input(site, Input::Ask);
-            }
+            Action::Ask(site) => self.ask(site, false),
             Action::Deliver => {
                 let message = self.sent.pop().expect("a message was sent");
                 self.deliver(message);
@@ -166,15 +222,20 @@ impl World {
             }
             Action::PeerCaughtUp(site) => {
                 self.budget.returns -= 1;
-                self.input(site, Input::PeerCaughtUp);
+                self.tell_siblings(site == A);
+                self.ask(site, true);
+            }
+            Action::Swap => {
+                let sibling = self.sibling.as_mut().expect("the first site has two holders");
+                std::mem::swap(&mut self.sites[A], &mut sibling.holder);
+                std::mem::swap(&mut self.asks_at[A], &mut sibling.asks_at);
             }
         }
     }
 }
 
 struct Scenario {
-    timing: Timing,
-    budget: Budget,
+    first: World,
     /// The highest epoch that is explored, for the calls of each site.
     epochs_max: [u64; 2],
 }
@@ -184,7 +245,7 @@ impl Model for Scenario {
     type Action = Action;
 
     fn init_states(&self) -> Vec<World> {
-        vec![World::running(self.timing, self.budget)]
+        vec![self.first.clone()]
     }
 
     fn actions(&self, world: &World, actions: &mut Vec<Action>) {
@@ -201,12 +262,14 @@ impl Model for Scenario {
         }
         for site in Site::BOTH {
             let holder = &world.sites[site];
-            offer(Action::Ask(site), world.now(Some(site)) >= world.asks_at[site]);
+            let may_ask = world.now(Some(site)) >= world.asks_at[site];
+            offer(Action::Ask(site), may_ask);
             offer(Action::Restart(Some(site)), budget.site_restarts > 0);
             offer(Action::HandOver(site), budget.handovers > 0 && holder.votes.owner(A) == site);
-            let has_record = holder.peer_record == PeerRecord::Absent;
-            offer(Action::PeerCaughtUp(site), budget.returns > 0 && has_record);
+            let has_record = holder.has_record || holder.witness_has_record;
+            offer(Action::PeerCaughtUp(site), may_ask && budget.returns > 0 && has_record);
         }
+        offer(Action::Swap, world.sibling.is_some());
         offer(Action::Restart(W), budget.witness_restarts > 0);
         for index in 0..world.delayed.len() {
             offer(Action::DeliverDelayed(index), true);
@@ -249,18 +312,32 @@ fn explore(scenario: Scenario) -> impl Checker<Scenario> {
 
 fn assert_safe(budget: Budget) {
     let epochs_max = if is_full() { [2, 0] } else { [1, 0] };
-    explore(Scenario { timing: TIMING, budget, epochs_max }).assert_properties();
+    explore(Scenario { first: World::running(TIMING, budget), epochs_max }).assert_properties();
 }
 
 fn assert_unsafe(timing: Timing, budget: Budget) {
-    explore(Scenario { timing, budget, epochs_max: [1, 0] }).assert_any_discovery(ONE_ACTOR);
+    let first = World::running(timing, budget);
+    explore(Scenario { first, epochs_max: [1, 0] }).assert_any_discovery(ONE_ACTOR);
 }
 
 #[test]
 fn takeovers_in_both_directions_split_no_call() {
     let budget = Budget { returns: 1, ..Budget::default() };
     let epochs_max = if is_full() { [2, 1] } else { [1, 1] };
-    explore(Scenario { timing: TIMING, budget, epochs_max }).assert_properties();
+    explore(Scenario { first: World::running(TIMING, budget), epochs_max }).assert_properties();
+}
+
+#[test]
+fn a_record_that_one_of_two_holders_clears_splits_no_call() {
+    let budget = Budget { returns: 1, delays: is_full().into(), ..Budget::default() };
+    let first = World::with_siblings(TIMING, budget, true);
+    explore(Scenario { first, epochs_max: [1, 2] }).assert_properties();
+}
+
+#[test]
+fn a_holder_that_is_not_told_of_a_cleared_record_splits_a_call() {
+    let first = World::with_siblings(TIMING, Budget { returns: 1, ..Budget::default() }, false);
+    explore(Scenario { first, epochs_max: [1, 2] }).assert_any_discovery(ONE_ACTOR);
 }
 
 #[test]

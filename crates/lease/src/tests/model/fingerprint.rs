@@ -29,9 +29,9 @@ impl World {
         self.witness.votes.timing.lease.as_secs()
     }
 
-    /// An echo counts for half a lease. The witness also compares it with the end of its wait.
+    /// Only a recent echo counts. The witness also compares it with the end of its wait.
     fn echo(&self, voter: End, echo: Option<Stamp>) -> Option<(u64, bool)> {
-        let age = self.age(voter, echo?, self.lease_ticks() / 2 + 1)?;
+        let age = self.age(voter, echo?, self.witness.votes.timing.echo_max().as_secs() + 1)?;
         Some((age, echo?.at >= self.votes(voter).votes_from))
     }
 
@@ -54,12 +54,8 @@ impl World {
         });
         (leases, ticks_until(now, holder.witness_silent_from)).hash(state);
         (now >= self.asks_at[site], holder.is_witness_away()).hash(state);
-        let record = match holder.peer_record {
-            PeerRecord::None => 0,
-            PeerRecord::Absent => 1,
-            PeerRecord::Clearing(since) => 2 + now.since(since).as_secs().min(self.lease_ticks()),
-        };
-        record.hash(state);
+        (holder.has_record, holder.witness_has_record).hash(state);
+        ticks_until(now, holder.believes_record_from).hash(state);
         for (voter, answered) in [Some(site.other()), W].into_iter().zip(holder.answered) {
             self.echo(voter, answered.map(|it| it.echo)).hash(state);
         }
@@ -98,12 +94,23 @@ impl World {
         let holder = &self.sites[site];
         let is_overtaken = holder.answered[voter as usize].is_some_and(|it| it.asked_at >= sent.at);
         let age = self.age(Some(site), sent, self.lease_ticks());
-        age.map(|age| (age, is_overtaken, sent.at >= holder.votes.votes_from)).hash(state);
+        age.map(|age| (age, is_overtaken, sent.at >= holder.believes_record_from)).hash(state);
     }
 }
 
 impl Hash for World {
     fn hash<H: Hasher>(&self, state: &mut H) {
+        self.hash_voters(state);
+        if self.sibling.is_some() {
+            let mut swapped = self.clone();
+            swapped.apply(Action::Swap);
+            swapped.hash_voters(state);
+        }
+    }
+}
+
+impl World {
+    fn hash_voters<H: Hasher>(&self, state: &mut H) {
         for end in [Some(A), Some(B), W] {
             self.hash_votes(end, state);
         }
