@@ -1,6 +1,6 @@
 //! Each host in turn is shut down in order, while people ring, call and are called. No call may
 //! fail or ring twice, a key that is pressed as the host goes off must work, and each bill must be
-//! right.
+//! right. Phones with one connection lose it, so their gaps are only measured.
 
 use std::sync::OnceLock;
 use std::thread;
@@ -9,8 +9,8 @@ use std::time::{Duration, Instant, SystemTime};
 use super::cloud::{Account, Cloud, Recipe};
 use super::pair::{ACTS, Act, Pair};
 use super::{
-    A, B, BILL_OFF_MAX, Plan, REACTS_WITHIN, RINGS_WITHIN, TTL, TWO_ADDRESSES, TWO_FLOWS,
-    TWO_FLOWS_OF_LINPHONE, bills,
+    A, B, BILL_OFF_MAX, ONE_FLOW, ONE_FLOW_OF_LINPHONE, Plan, REACTS_WITHIN, RINGS_WITHIN, Row,
+    TTL, TWO_ADDRESSES, TWO_FLOWS, TWO_FLOWS_OF_LINPHONE, bills,
 };
 use crate::deployment::SOON;
 use crate::harness::{let_pass, try_wait_for, wait_until};
@@ -88,6 +88,33 @@ fn reboot(cloud: &mut Cloud<'_>, host: usize, pairs: &mut [Pair; 8]) {
     cloud.power_on(host);
 }
 
+/// Prints a row of the manual's table, counted from when the host has gone off. No phone rings
+/// then, because the stop waits for ringing calls.
+fn measure_reboot(cloud: &mut Cloud<'_>, host: usize, pairs: &mut [Pair; 8]) {
+    let mut pairs: Vec<&mut Pair> =
+        pairs.iter_mut().filter(|pair| !matches!(pair.act, Act::PickedUp | Act::Ringing)).collect();
+    pairs.iter_mut().try_for_each(|pair| pair.prepare()).expect("calls work before the stop");
+    cloud.hosts[host].stop();
+    cloud.power_off(host);
+    let off_at = Instant::now();
+    let mut row = Row::default();
+    thread::scope(|scope| {
+        let mut threads = Vec::new();
+        for pair in &mut pairs {
+            let after = if pair.act == Act::Silence { CALLS_GO_ON_FOR } else { Duration::ZERO };
+            threads.push((pair.act, scope.spawn(move || pair.play(off_at, after))));
+        }
+        for (act, thread) in threads {
+            let bound = (act == Act::Silence).then_some(SILENCE_MAX);
+            row.add(&format!("{act:?}"), thread.join().expect("it does not panic"), bound);
+        }
+    });
+    pairs[Act::Silence as usize].user_hangs_up().expect("the phone has connected again");
+    cloud.stage.say(&format!("{} has stopped | {}", cloud.hosts[host].name, row.cells.join(" | ")));
+    assert!(row.broken.is_empty(), "too late or lost: {:?}", row.broken);
+    cloud.power_on(host);
+}
+
 fn reboot_each_host(name: &'static str, plan: Plan) {
     office::test(name, |stage| {
         let mut cloud = Cloud::as_printed(stage, plan.recipe);
@@ -97,7 +124,10 @@ fn reboot_each_host(name: &'static str, plan: Plan) {
                 let_pass(Duration::from_secs(1));
                 plan.is_ready(&cloud)
             });
-            reboot(&mut cloud, host, &mut pairs);
+            match plan.account {
+                Account::TlsAtOneEdge(_) => measure_reboot(&mut cloud, host, &mut pairs),
+                _ => reboot(&mut cloud, host, &mut pairs),
+            }
         }
     });
 }
@@ -121,6 +151,16 @@ fn two_flows_over_tls() {
 #[test]
 fn two_flows_of_linphone() {
     reboot_each_host("reboot_tls_linphone", TWO_FLOWS_OF_LINPHONE);
+}
+
+#[test]
+fn one_flow_over_tls() {
+    reboot_each_host("reboot_one_flow", ONE_FLOW);
+}
+
+#[test]
+fn one_flow_of_linphone() {
+    reboot_each_host("reboot_one_flow_linphone", ONE_FLOW_OF_LINPHONE);
 }
 
 #[test]
