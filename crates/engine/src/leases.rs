@@ -1,7 +1,8 @@
 //! Keeps the engine out of the replicated calls that its site has no lease on (decision 79).
 //!
 //! A message that is held back is dropped without a receipt, so its sender or the edge repeats it.
-//! A timer that is held back stays due, and the replica hands its call out again.
+//! Only an ACK on UDP is kept, because baresip does not send it again. A timer that is held back
+//! stays due, and the replica hands its call out again.
 
 use std::time::Duration;
 
@@ -19,6 +20,10 @@ use crate::turn::Turn;
 
 /// After a lapse of this length, the other site has answered each request that it has a copy of.
 const REPLACED_AFTER: Duration = Duration::from_millis(1_500);
+/// An ACK is of no use after this time, in which its 2xx is given up (RFC 3261 §13.3.1.4).
+const ACK_KEPT_FOR: Duration = Duration::from_secs(32);
+/// So many ACKs wait for a lease. Any further one is dropped.
+const ACKS_MAX: usize = 4_096;
 
 /// In which replicated calls a site may act.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -43,6 +48,13 @@ impl Engine {
         self.leases = leases;
         let since = &mut self.config.setting.lease_lost_since;
         *since = leases.is_lost.then(|| since.unwrap_or(now));
+        if leases.own {
+            for (key, ack) in std::mem::take(&mut self.acks_without_lease) {
+                if now.since(ack.came_at) < ACK_KEPT_FOR {
+                    self.admit(now, key, ack);
+                }
+            }
+        }
     }
 
     /// A site without a lease needs the replica's header, which says whether a call has crossed.
@@ -91,6 +103,10 @@ impl Engine {
                 self.refuse(arrival, StatusCode::REQUEST_PENDING);
             }
         }
+        // The edge repeats an ACK that has a mark.
+        let acks = held.into_iter().filter(|it| it.kind == Kind::Ack && it.mark.is_none());
+        let room = ACKS_MAX - self.acks_without_lease.len();
+        self.acks_without_lease.extend(acks.take(room).map(|ack| (key, ack)));
         turn.inquiry = None;
         // The effects that are resumed were decided under the lease, and an unlock would lose them.
         if turn.arrivals.is_empty() && !(grant.resume && start.is_active()) {

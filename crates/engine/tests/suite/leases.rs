@@ -8,7 +8,7 @@ use vocab::SiteId;
 
 use crate::basic::{Answered, answered};
 use crate::inbox::apply;
-use crate::ua::{names, requests};
+use crate::ua::{names, requests, responses};
 use crate::world::{ALICE, BOB, World};
 
 const LOST: Leases = Leases { own: false, copies: false, is_lost: true, ..Leases::ALL };
@@ -64,6 +64,22 @@ fn a_short_lapse_only_delays_a_request() {
     tell(&mut site, Leases::ALL);
     site.deliver(1, ALICE, info);
     assert_eq!(names(&site.take(BOB)), ["INFO"]);
+}
+
+#[test]
+fn an_ack_that_comes_in_a_lapse_is_passed_on_afterwards_without_being_repeated() {
+    let (mut site, mut call) = cut_off_with_call();
+    tell(&mut site, Leases::ALL);
+    site.deliver(1, ALICE, call.alice.request("INVITE"));
+    let invite = requests(site.take(BOB)).pop().expect("the re-INVITE is passed on");
+    site.deliver(1, BOB, call.bob.answer(&invite, 200));
+    assert_eq!(responses(site.take(ALICE)).pop().map(|it| it.status.code()), Some(200));
+
+    tell(&mut site, LOST);
+    site.deliver(1, ALICE, call.alice.ack());
+    assert!(site.take(BOB).is_empty());
+    tell(&mut site, Leases::ALL);
+    assert_eq!(names(&site.take(BOB)), ["ACK"]);
 }
 
 #[test]

@@ -114,7 +114,7 @@ impl BalancerShell {
         let (version, now, then) =
             (self.told_policy.version, &self.told_policy.failover, &before.failover);
         if now.takeovers.keys().any(|home| !then.takeovers.contains_key(home)) {
-            tracing::warn!(version, "the routing policy was changed, as a site is dead");
+            tracing::warn!(version, "the routing policy was changed, as a site is dead or stops");
         } else if version != before.version {
             tracing::info!(version, "the routing policy changed");
         }
