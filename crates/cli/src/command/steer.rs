@@ -3,6 +3,7 @@
 //! Every order goes to the gatekeeper of the site. The command then only watches the progress: an
 //! order goes on when nobody watches it.
 
+use std::io::IsTerminal as _;
 use std::time::{Duration, Instant};
 
 use admin_api::{
@@ -345,9 +346,25 @@ pub(super) fn activate(
     wait: bool,
     target: &Target,
 ) -> Result<String, ClientError> {
+    if force && std::io::stdin().is_terminal() {
+        confirm_takeover(site, target)?;
+    }
     let order = ActivateOrder { site, force };
     let look = |backup: &BackupReply| awake(site, force, backup);
     order_of_backup(target, "/v1/backup/activate", &order, wait.then_some(look))
+}
+
+/// Asks before a forced takeover from a silent site, which may be running behind a cut.
+fn confirm_takeover(site: u16, target: &Target) -> Result<(), ClientError> {
+    let backup: BackupReply = target.client()?.get("/v1/backup")?;
+    if backup.kept.get(&site).is_some_and(|kept| kept.alive) {
+        return Ok(());
+    }
+    eprintln!(
+        "Site {site} is silent, but it may only be cut off from here. If it still runs, both \
+         sites will run its calls, and calls and bills can be lost. Go on only if it is off."
+    );
+    super::undo::ask().map_err(ClientError::Declined)
 }
 
 /// Gives an order about calls that are kept; with `look`, waits until that finds it carried out.

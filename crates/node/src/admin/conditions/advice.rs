@@ -130,6 +130,16 @@ impl Situation<'_> {
         if !sites.iter().any(|it| it.site == host.site && it.state == "dead") {
             return format!("Its calls may fail until site {site} takes them over.");
         }
+        let misses_witness = findings.iter().any(|it| it.site == 0 && is(it, &[C::HostDown]));
+        if !steps.is_empty() && misses_witness {
+            return format!(
+                "The witness is silent too, so this host may be the one that is cut off while \
+                 site {} serves. Look at another host or at the provider's console first. If that \
+                 site still runs, the order below can lose calls and bills. If it is off, running \
+                 calls cannot be held or transferred until you give that order.",
+                host.site
+            );
+        }
         if !steps.is_empty() {
             return format!(
                 "Site {site} has not taken all its calls over. They can stay without sound \
@@ -221,6 +231,7 @@ mod tests {
             ("HostDown:1a!", 0, "know only a.example cannot call"),
             ("HostDown:1a!", 0, "no longer answer: 3 of 12."),
             ("HostDown:1a!", 2, "without sound until you give the orders"),
+            ("HostDown:1a! HostDown:0w", 1, "may be the one that is cut off while site 1 serves"),
             ("HostDown:1a! SiteUnfit:2b!", 0, "all fail, emergency calls too"),
             ("HostDown:1a! LineDown:2b!", 0, "No edge is left"),
             ("LineDown:1a! CallsFail:1a!", 0, "CallsFail"),

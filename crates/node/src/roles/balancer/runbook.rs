@@ -163,12 +163,22 @@ impl Runbook {
         let address = gatekeeper.or_else(|| self.sites.get(&at).copied());
         let (home, at) = (home.0, at.0);
         let order = ActivateOrder { site: home, force };
+        let mut title = format!("Wake the calls of site {home} at site {at}");
+        let mut effect = format!(
+            "Site {at} will wake every call that it keeps for site {home}, and run it until site \
+             {home} is back."
+        );
+        if force {
+            title =
+                format!("Make sure that site {home} is off. Only then wake its calls at site {at}");
+            effect += &format!(
+                " If site {home} is only cut off from here, both sites will run the calls, and \
+                 calls and bills can be lost."
+            );
+        }
         Some(Step {
-            title: format!("Wake the calls of site {home} at site {at}"),
-            effect: format!(
-                "Site {at} will wake every call that it keeps for site {home}, and run it until \
-                 site {home} is back."
-            ),
+            title,
+            effect,
             site: Some(at),
             path: "/v1/backup/activate".into(),
             body: serde_json::to_string(&order).expect("it is plain data"),

@@ -38,6 +38,8 @@ fn the_command_that_the_alarm_prints_takes_the_calls_over() {
         wait_until("the advice of the alarm", SOON, || {
             host.rehome("watch --once").printed().contains(&forced)
         });
+        let advice = host.rehome("watch --once").printed();
+        assert_has(&advice, &["The witness is silent too", "Make sure that site 1 is off"]);
         let refused = host.rehome(COMMAND);
         assert!(!refused.status.success(), "{}", refused.printed());
         assert_has(&refused.printed(), &["the witness does not confirm", "--force"]);
