@@ -120,7 +120,7 @@ impl<E> EngineSide<E> {
     }
 
     /// An engine of a large site clears the record of the other site's absence only while the gate
-    /// hears that site. So the record stands while the gate says that it does not.
+    /// hears that site. So the record is valid while the gate reports that site as silent.
     fn review_siblings(&mut self, now: Instant) {
         if self.uplinks.is_some() {
             let may_clear_record = self.does_gate_hear_backup() || !self.is_gate_heard(now);

@@ -45,9 +45,10 @@ pub enum Input {
     Message(Message),
     /// This site gives the calls of a home site to the other site.
     HandOver(Site),
-    /// What one of several holders knows of the others. It needs this several times within a lease.
+    /// News of the holders in the other engines of this site. A holder that is not the site's only
+    /// one must get this input several times within a lease, or it forgets the record.
     Siblings {
-        /// One of them may be clearing the record of the other site's absence. This holder then
+        /// Another holder may be clearing the record of the other site's absence. This holder then
         /// forgets the record, and believes it again only if the witness still has it later.
         may_clear_record: bool,
     },
@@ -78,7 +79,8 @@ pub struct Holder {
     pub(crate) has_record: bool,
     /// The witness's last reply said that it has that record.
     pub(crate) witness_has_record: bool,
-    /// Until then a request to clear the record may be under way to the witness.
+    /// The witness's record is believed only in replies to requests from this time on, because an
+    /// earlier request to clear the record may still be under way.
     pub(crate) believes_record_from: Instant,
     /// When this holder last had [`Input::Siblings`].
     pub(crate) siblings_seen_at: Instant,

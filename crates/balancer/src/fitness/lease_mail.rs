@@ -80,7 +80,8 @@ impl Fitness {
             }
             return;
         }
-        let (me, peer) = (self.config.me, peer_of(self.config.me));
+        let me = self.config.me;
+        let peer = peer_of(me);
         self.mail.post(if message.receiver().is_some() { me } else { VOTER }, message);
         if sender == VOTER && self.needs_go_between(peer) {
             self.mail.post(peer, message);
