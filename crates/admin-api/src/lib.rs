@@ -102,7 +102,8 @@ pub use trunk::{TrunkState, TrunkStatus};
 pub use trunk_entry::{KeyChange, TrunkChange, TrunkEntry, TrunkOrder, TrunksReply};
 pub use trunk_figures::{TrunkFigures, TrunkFiguresReply, TrunkSeries};
 pub use user::{
-    OfficePhone, OfficePhones, PhoneServer, UserLine, UserOrder, UserSettings, UsersReply,
+    OfficePhone, OfficePhones, PhoneServer, UserLine, UserOrder, UserReference, UserReferences,
+    UserSettings, UsersReply,
 };
 
 use serde::{Deserialize, Serialize};
@@ -127,6 +128,7 @@ pub const ROUTES: &[(&str, &str)] = &[
     ("get", "/v1/users/{user}"),
     ("put", "/v1/users/{user}"),
     ("delete", "/v1/users/{user}"),
+    ("get", "/v1/users/{user}/references"),
     ("get", "/v1/trunks"),
     ("put", "/v1/trunks/{name}"),
     ("delete", "/v1/trunks/{name}"),

@@ -222,6 +222,8 @@ fn the_schemas_of_the_console_have_the_fields_of_the_types() {
     check("KeyChange", &KeyChange::default());
     check("UsersReply", &UsersReply::default());
     check("UserLine", &UserLine::default());
+    check("UserReference", &UserReference::default());
+    check("UserReferences", &UserReferences::default());
     let (numbers, login) = (Some(Vec::new()), Some(String::new()));
     check(
         "UserSettings",

@@ -30,6 +30,26 @@ pub struct UserLine {
     pub settings: UserSettings,
 }
 
+/// Answer to `GET /v1/users/{user}/references`.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct UserReferences {
+    /// The destinations that lead to the user.
+    pub references: Vec<UserReference>,
+}
+
+/// A destination that leads to a user.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct UserReference {
+    /// The path of the object that has it. For an entry of the file, this is its office.
+    pub path: String,
+    /// The field of that object, or the key in the file.
+    pub field: String,
+    /// The destination as it is stored.
+    pub destination: String,
+}
+
 /// The keys of a `[[user]]`. For one that is absent or empty, the default counts.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]

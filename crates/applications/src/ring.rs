@@ -37,6 +37,7 @@ pub(crate) use address::is_voicemail;
 pub use address::{Address, VOICEMAIL};
 pub(crate) use dialler::DIALLER;
 pub use emergency::EmergencyNotice;
+pub use forward::Unreached;
 pub(crate) use hunt::Miss;
 use hunt::{Entry, Hunt, Stop};
 pub use pbx::Pbx;

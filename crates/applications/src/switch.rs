@@ -167,7 +167,7 @@ impl Codes {
     fn on_rights(&self, call: &mut Call, user: &Value) -> Result<(), Refused> {
         let dial = Vec::<String>::deserialize(&user["dial"]).unwrap_or_default();
         let target = call.state().target.clone();
-        if self.ring.reaches(&dial, &target) {
+        if self.ring.check_forward(&dial, &target).is_ok() {
             return set(call);
         }
         call.ask("target", USERS, json!({ "user": target }), ASK_WITHIN)

@@ -8,6 +8,7 @@ use serde_json::Value;
 use crate::destination::{self, Destination};
 use crate::dial_plan::TABLE;
 use crate::history::{self, Author, Intent};
+use crate::typing::{self, Meanings};
 use crate::{
     Address, Cause, Claim, Claims, Fields, Kind, Ledger, Mistake, Object, Office, Refusal,
     call_back, erase, safeguards, succession, tombstones,
@@ -165,6 +166,11 @@ pub trait Judge {
         before: Option<&Fields>,
         fields: &mut Fields,
     ) -> Result<(), Refusal>;
+    /// Says what the plain destinations of each edited object mean in its proposed office. They are
+    /// stored in that form.
+    fn meanings(&mut self, _proposal: &Proposal) -> BTreeMap<Address, Meanings> {
+        BTreeMap::new()
+    }
     /// Refuses a proposal that would leave an office with a mistake that it did not have.
     fn check(&mut self, proposal: &Proposal) -> Result<(), Refusal>;
 }
@@ -203,7 +209,12 @@ pub fn prepare<L: Ledger>(
             Err(refusal) => return Ok(Err(refusal)),
         }
     }
-    if let Err(refusal) = proposal.check_collisions().and_then(|()| proposal.check_room(order)) {
+    if let Err(refusal) = proposal.check_collisions() {
+        return Ok(Err(refusal));
+    }
+    let meanings = judge.meanings(&proposal);
+    proposal.type_destinations(order, &meanings);
+    if let Err(refusal) = proposal.check_room(order) {
         return Ok(Err(refusal));
     }
     if let Err(refusal) = proposal.check_claims(claims).and_then(|()| judge.check(&proposal)) {
@@ -448,6 +459,21 @@ impl Proposal {
             None => drop(objects.remove(&place)),
         }
         self.steps.push(step);
+    }
+
+    fn type_destinations(&mut self, order: &Order, meanings: &BTreeMap<Address, Meanings>) {
+        if meanings.is_empty() {
+            return;
+        }
+        for (edit, mut step) in order.edits.iter().zip(std::mem::take(&mut self.steps)) {
+            if let Some(meanings) = meanings.get(&step.address)
+                && let Some(Object { mut fields, .. }) = step.after.take()
+            {
+                typing::apply(step.address.kind, &mut fields, meanings);
+                step.after = Some(successor(edit, step.before.as_ref(), fields, order));
+            }
+            self.add(step);
+        }
     }
 
     /// No object is edited twice, and none of a tenant that is erased.

@@ -132,6 +132,16 @@ pub fn texts(value: &Value) -> Vec<&String> {
     }
 }
 
+/// Every text within a value, to be changed.
+pub fn texts_mut(value: &mut Value) -> Vec<&mut String> {
+    match value {
+        Value::String(text) => vec![text],
+        Value::Array(all) => all.iter_mut().flat_map(texts_mut).collect(),
+        Value::Object(all) => all.values_mut().flat_map(texts_mut).collect(),
+        Value::Null | Value::Bool(_) | Value::Number(_) => Vec::new(),
+    }
+}
+
 /// The destinations among some fields, each behind the name of its field.
 #[must_use]
 pub fn all_in(fields: &Fields) -> Vec<(&'static str, &String)> {

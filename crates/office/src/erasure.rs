@@ -11,7 +11,7 @@ use crate::history::{self, Author};
 use crate::ledger::{HISTORY, OBJECT, domain_of_user, owner};
 use crate::life::{self, Life, first_generation};
 use crate::notes::NOTE;
-use crate::{Ledger, departure, safeguards, succession};
+use crate::{Ledger, safeguards, succession};
 
 /// Takes a message of another host. What was written for a tenant behind a cut, while that tenant
 /// was erased elsewhere, is erased too. Says whether anything was erased.
@@ -33,7 +33,6 @@ pub fn merge<L: Ledger>(ledger: &mut L, now_ms: u64, message: &Message) -> Resul
     for loser in &losers {
         safeguards::keep(ledger, now_ms, loser)?;
     }
-    departure::keep_inside(ledger, now_ms, message)?;
     Ok(forgotten > 0)
 }
 

@@ -11,7 +11,7 @@ use siphasher::sip::SipHasher13;
 
 use crate::ledger::{HISTORY, USER, owner};
 use crate::life::{self, Life};
-use crate::{Address, Fields, Kind, Ledger, OPERATOR, Object, members, object};
+use crate::{Address, Fields, Kind, Ledger, OPERATOR, Object, object};
 
 /// So many changes of each object are kept.
 const KEPT_MAX: usize = 200;
@@ -269,11 +269,6 @@ pub(crate) fn write_step<L: Ledger>(
     let old = Object::read(ledger, address)?;
     if kind == Kind::User {
         crate::notes::store_label(ledger, author.at_ms, address, new.map(|it| &it.fields))?;
-    }
-    if let Some(new) = new
-        && members::KINDS.contains(&kind)
-    {
-        members::note_use(ledger, author.at_ms, &address.tenant, &new.fields)?;
     }
     let before = old.as_ref().map(|object| &object.fields);
     let mut change = Change::between(author, address, before, new.map(|object| &object.fields));

@@ -18,7 +18,6 @@ mod ancestry;
 pub mod call_back;
 mod change;
 mod claims;
-pub mod departure;
 pub mod destination;
 pub mod dial_plan;
 mod erasure;
@@ -27,7 +26,6 @@ pub mod history;
 mod kind;
 mod ledger;
 pub mod life;
-pub mod members;
 mod model;
 pub mod notes;
 mod object;
@@ -38,6 +36,7 @@ pub mod succession;
 pub mod switch;
 pub mod token;
 pub mod tombstones;
+pub mod typing;
 pub mod undo;
 
 pub use change::{

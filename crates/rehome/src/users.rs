@@ -98,8 +98,7 @@ fn carry_out_directly(command: &Command, config: &Config) -> Result<Report, Stri
     // This makes the tenants that are objects known to the configuration.
     let catalog = node_stores::offices::Offices::open(config)?.catalog;
     let mut users = Manager::of(config)?;
-    users.objection =
-        Box::new(move |user, old, new| node_stores::users::objection(&catalog, user, old, new));
+    users.offices = Some(catalog.into());
     let mut report = carry_out_on(command, Store::Direct(&mut users, config))?;
     let file = config.users.as_ref().and_then(|users| users.configuration.as_ref());
     let file = file.map(|file| file.display().to_string()).unwrap_or_default();
@@ -118,7 +117,9 @@ fn carry_out_on(command: &Command, mut store: Store<'_>) -> Result<Report, Strin
     match command {
         Command::Add(edit) => change(store, &edit.user, edit.change)?.edit(edit),
         Command::Set(edit) => change(store, &edit.user, true)?.edit(edit),
-        Command::Remove { user, dry_run, .. } => change(store, user, true)?.remove(*dry_run),
+        Command::Remove { user, dry_run, yes, .. } => {
+            change(store, user, true)?.remove(*dry_run, *yes)
+        }
         Command::Lock { user, .. } => change(store, user, true)?.lock(),
         Command::Unlock { user, generate, .. } => change(store, user, true)?.unlock(*generate),
         Command::Import { file, also, dry_run, .. } => {

@@ -198,6 +198,9 @@ async function users() {
     await dialog.getByLabel("Destination").last().selectOption("outside number");
     await type("Outside number", target);
   }
+  await press(dialog, "Save");
+  await see(dialog.getByRole("alert"), "because no user has that name");
+  await type("Outside number", "user:carol");
   await type("Password of the phone", "the second one");
   await confirm("Save");
   await see(region("User ann"), "No answer → Number +4930123");

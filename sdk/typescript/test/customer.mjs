@@ -172,6 +172,16 @@ async function sheAddsAColleague() {
   await see(page, "One after the other: anna, ben, carla (do not disturb)");
 }
 
+async function sheLearnsWhyAForwardCannotWork() {
+  await go("Users");
+  await named(region("User ben"), "switch", "Forward all calls").click();
+  await pick("Send all calls to", "An outside number …");
+  await named(dialog, "textbox", "Outside number").fill("+44 7700 900123");
+  await press(dialog, "Turn on");
+  await see(dialog, "no call can be forwarded to +447700900123, because this user may not dial it");
+  await confirm("Cancel");
+}
+
 async function sheHearsAndDeletesAMessage() {
   await go("Voicemail");
   await press(page, "Listen");
@@ -207,6 +217,7 @@ await sheChangesTheHours();
 await sheUploadsAGreeting();
 await sheSeesWhoIsMissingInTheQueue();
 await sheAddsAColleague();
+await sheLearnsWhyAForwardCannotWork();
 await sheHearsAndDeletesAMessage();
 await theOtherPagesAskOnlyWhatSheMay();
 assert.deepEqual(faults, []);

@@ -118,7 +118,17 @@ impl Ring {
         let is_public =
             dialled.name.bytes().filter(u8::is_ascii_digit).count() >= PUBLIC_DIGITS_MIN;
         let domain = self.domains.first().filter(|_| is_public).unwrap_or(&dialled.domain).clone();
-        self.target(target, &Address { name: dialled.name.clone(), domain })
+        let uri = self.target(target, &Address { name: dialled.name.clone(), domain })?;
+        // An extension must not go to the routes once its user is gone.
+        if let Some(extension) = self.local(&uri)
+            && extension.is_number()
+            && !extension.is_public()
+            && self.object_at(&uri).is_none()
+            && self.pbx_with(&extension.name).is_none()
+        {
+            return Some(Destination::Object(Kind::User, &extension.name).uri(&extension.domain));
+        }
+        Some(uri)
     }
 
     /// The From of an outside caller in the form that a phone can call back: softphones dial that

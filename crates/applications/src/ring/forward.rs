@@ -8,12 +8,56 @@ use office::destination::{Asked, is_open_to};
 
 use super::address::{Address, is_voicemail};
 use super::hunt::{Entry, Miss, Stop, TARGETS_MAX};
-use super::{Turn, ask_user};
+use super::{Ring, Turn, ask_user};
 
 /// The leg to a URI in another domain.
 pub(super) const OUTSIDE: &str = "outside";
 /// The leg to a destination that stands before this application, such as a menu or a queue.
 pub(super) const INSIDE: &str = "inside";
+
+/// Why a forward does not reach a target that is no user.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Unreached {
+    /// Only a user could have the target's name.
+    NoSuchUser,
+    /// The user who forwards may not dial the target.
+    Barred,
+}
+
+impl Ring {
+    /// Checks that the forward of a user with this `dial` reaches a URI that is no user's.
+    ///
+    /// # Errors
+    /// With the reason for which a call would go on to the next target.
+    pub fn check_forward(&self, dial: &[String], uri: &str) -> Result<(), Unreached> {
+        let is_at_pbx = Address::of(uri).is_some_and(|it| self.pbx_with(&it.name).is_some());
+        if is_voicemail(uri) || self.object_at(uri).is_some() || is_at_pbx {
+            Ok(())
+        } else if !self.can_leave(uri) {
+            Err(Unreached::NoSuchUser)
+        } else if self.bars(dial, uri) {
+            Err(Unreached::Barred)
+        } else {
+            Ok(())
+        }
+    }
+
+    /// Whether the routes, a trunk or another domain can take a target that the office lacks.
+    fn can_leave(&self, uri: &str) -> bool {
+        let Some(local) = self.local(uri) else { return true };
+        match Asked::by_text(uri) {
+            Some(Asked::Trunk(_)) => true,
+            Some(_) if !is_voicemail(uri) => false,
+            Some(_) | None => {
+                local.is_number() || self.routed.iter().any(|prefix| local.name.starts_with(prefix))
+            }
+        }
+    }
+
+    fn bars(&self, dial: &[String], uri: &str) -> bool {
+        self.may_dial.as_ref().is_some_and(|may_dial| !may_dial(dial, uri))
+    }
+}
 
 impl Turn<'_, '_> {
     /// The targets of this user come before the remaining ones of whoever forwarded to it.
@@ -33,7 +77,7 @@ impl Turn<'_, '_> {
         let Self { ring, hunt, .. } = self;
         let room = TARGETS_MAX.saturating_sub(hunt.behind.len() + hunt.ahead.len());
         let stops = targets.take(room).map(|to| Stop {
-            is_barred: ring.may_dial.as_ref().is_some_and(|may| !may(&entry.dial, &to)),
+            is_barred: ring.bars(&entry.dial, &to),
             to,
             is_dialled: false,
             number: None,
@@ -79,7 +123,7 @@ impl Turn<'_, '_> {
         let user = first.and_then(|first| ring.local(&first.to));
         let last =
             ring.last.as_ref().zip(user).and_then(|(last, user)| ring.forwarded_to(last, &user));
-        let last = last.filter(|last| hunt.behind.iter().all(|tried| tried.to != *last));
+        let last = last.filter(|last| !hunt.has_tried(last));
         hunt.ahead.extend(last.map(|to| Stop { to, by: Some(0), ..Stop::default() }));
         hunt.next_stop()
     }
@@ -96,15 +140,8 @@ impl Turn<'_, '_> {
         {
             return self.hand_over(&object);
         }
-        let local = self.ring.local(&to);
-        let asked = local.as_ref().and(Asked::by_text(&to));
-        let names_trunk = matches!(asked, Some(Asked::Trunk(_)));
-        let names_object = asked.is_some() && !names_trunk && !is_voicemail(&to);
-        let must_stay = names_object || is_dialled && self.hunt.is_for_user;
-        let is_routed = local.as_ref().is_none_or(|it| {
-            it.is_number() || self.ring.routed.iter().any(|prefix| it.name.starts_with(prefix))
-        });
-        if self.hunt.is_message || !(is_routed || names_trunk) || must_stay {
+        let must_stay = is_dialled && self.hunt.is_for_user;
+        if self.hunt.is_message || must_stay || !self.ring.can_leave(&to) {
             let miss = if self.hunt.is_unsure { Miss::Unreadable } else { Miss::NoSuchUser };
             return if by.is_some() { self.missed(miss) } else { self.refuse(miss) };
         } else if is_dialled {
@@ -115,7 +152,7 @@ impl Turn<'_, '_> {
             return self.missed(Miss::Unreachable);
         }
         let time = self.ring_time();
-        if local.is_some() {
+        if self.ring.local(&to).is_some() {
             self.divert(NEXT)?;
             self.call.retarget(&to)?;
             self.call.timer(NEXT, time)?;

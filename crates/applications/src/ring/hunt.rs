@@ -1,6 +1,8 @@
 //! What a call remembers while it looks for somebody to answer it, and why it has found nobody.
 
+use interface::identity::KIND;
 use interface::{Relay, Reply, Request};
+use office::Kind;
 use serde::{Deserialize, Serialize};
 use sip_message::{NameAddr, Uri};
 
@@ -140,26 +142,34 @@ impl Hunt {
     pub(super) fn next_stop(&mut self) -> bool {
         while !self.ahead.is_empty() {
             let stop = self.ahead.remove(0);
-            if self.behind.iter().all(|tried| tried.to != stop.to) {
+            if !self.has_tried(&stop.to) {
                 self.behind.push(stop.clone());
                 (self.at, self.rung, self.ringing) = (stop, Vec::new(), 0);
                 return true;
             }
             let forwarders = |stop: &&Stop| self.forwarder(stop);
-            if std::iter::successors(self.forwarder(&stop), forwarders).any(|it| it.to == stop.to) {
+            let mut chain = std::iter::successors(self.forwarder(&stop), forwarders);
+            if chain.any(|earlier| without_kind(&earlier.to) == without_kind(&stop.to)) {
                 self.miss = self.miss.max(Miss::Loop);
             }
         }
         false
     }
 
+    pub(super) fn has_tried(&self, uri: &str) -> bool {
+        self.behind.iter().any(|tried| without_kind(&tried.to) == without_kind(uri))
+    }
+
     /// Notes whose number the present target is; `false` if that user has been tried.
     pub(super) fn reach(&mut self, entry: &Entry) -> bool {
         if let Some(owner) = &entry.owner {
-            if self.behind.iter().any(|tried| tried.to == *owner) {
+            if self.has_tried(owner) {
                 return false;
             }
             (self.at.to, self.at.is_dialled) = (owner.clone(), false);
+        } else if entry.known {
+            // Headers and bills name the user by this URI.
+            self.at.to = without_kind(&self.at.to).into();
         }
         self.at.number = self.at.at_pbx.clone().or_else(|| entry.number.clone());
         if let Some(last) = self.behind.last_mut() {
@@ -170,6 +180,18 @@ impl Hunt {
 
     pub(super) fn forwarder(&self, stop: &Stop) -> Option<&Stop> {
         self.behind.get(stop.by?)
+    }
+}
+
+/// The URI of the destination `bob`, given that of `user:bob`. Any other URI stays as it is.
+fn without_kind(uri: &str) -> &str {
+    match uri.rsplit_once(';') {
+        Some((plain, parameter))
+            if parameter.split_once('=') == Some((KIND, Kind::User.word())) =>
+        {
+            plain
+        }
+        Some(_) | None => uri,
     }
 }
 

@@ -4,18 +4,9 @@ use interface::Waypoint;
 use office::switch::{DND, FORWARD, PAUSE, Personal};
 
 use super::hunt::{Entry, Miss, mark};
-use super::{Address, Ring, Turn, is_voicemail};
+use super::{Address, Ring, Turn};
 
 impl Ring {
-    /// Whether the forward of a user with this `dial` reaches a URI, even if that is no user's.
-    pub(crate) fn reaches(&self, dial: &[String], uri: &str) -> bool {
-        let Some(target) = Address::of(uri) else { return false };
-        is_voicemail(uri)
-            || self.object_at(uri).is_some()
-            || self.pbx_with(&target.name).is_some()
-            || target.is_number() && self.may_dial.as_ref().is_none_or(|may| may(dial, uri))
-    }
-
     pub(super) fn forwards_all(&self, user: &str) -> bool {
         self.switches.of_user(FORWARD, user).is_some()
     }

@@ -1,6 +1,6 @@
 //! Reads and changes users through `/v1/users`, for a command that has no configuration at hand.
 
-use admin_api::{UserLine, UserSettings, UsersReply};
+use admin_api::{UserLine, UserReference, UserReferences, UserSettings, UsersReply};
 use serde_json::{Value, json};
 
 use crate::command::objects::escaped;
@@ -95,6 +95,16 @@ impl UsersAtServer {
         }
         let why = format!("others keep changing {user}, so nothing was changed: try again");
         Err(ClientError::Declined(why))
+    }
+
+    /// The destinations that lead to a user. A server of release 0.5 lists none.
+    ///
+    /// # Errors
+    /// As [`Client::get`].
+    pub fn references(&self, user: &str) -> Result<Vec<UserReference>, ClientError> {
+        let found =
+            self.0.get_if_found::<UserReferences>(&format!("{}/references", route(user)))?;
+        Ok(found.unwrap_or_default().references)
     }
 
     /// Removes a user, and returns the server's warning.

@@ -1,6 +1,6 @@
 //! Reads the fields of an object into the type of its section.
 
-use office::destination::texts;
+use office::destination::{texts, texts_mut};
 use office::{Address, Fields, Kind, Mistake, Office};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
@@ -129,15 +129,6 @@ pub(super) fn section<T: DeserializeOwned>(
     let name = if address.kind == Kind::Tenant { &address.tenant } else { &address.name };
     fields.extend(address.kind.naming_key().map(|key| (key.to_owned(), json!(name))));
     typed(address, fields).map_err(|mistake| mistakes.push(mistake)).ok()
-}
-
-fn texts_mut(value: &mut Value) -> Vec<&mut String> {
-    match value {
-        Value::String(text) => vec![text],
-        Value::Array(all) => all.iter_mut().flat_map(texts_mut).collect(),
-        Value::Object(all) => all.values_mut().flat_map(texts_mut).collect(),
-        Value::Null | Value::Bool(_) | Value::Number(_) => Vec::new(),
-    }
 }
 
 /// The texts in the routes and destinations of an office, among which are the names of its trunks.

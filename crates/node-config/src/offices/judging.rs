@@ -127,6 +127,16 @@ impl Catalog {
         Ok(all)
     }
 
+    /// Builds one office as it would be after a proposal, without judging it.
+    pub fn proposed(&self, proposal: &Proposal, tenant: &str) -> Built<'_> {
+        let proposed = proposal.offices.get(OPERATOR).map(|office| self.trunks_of(office));
+        let of_operator = proposed.as_ref().or(self.trunks.get(OPERATOR));
+        match proposal.offices.get(tenant) {
+            Some(office) => self.build(office, Some(&self.trunks_of(office)), of_operator),
+            None => self.built(tenant),
+        }
+    }
+
     /// The offices that could lose a trunk if the operator had these.
     fn offices_concerned_by(&self, proposed: &Trunks) -> BTreeSet<String> {
         let present = self.trunks.get(OPERATOR).into_iter().flat_map(|trunks| trunks.usable.iter());

@@ -1,5 +1,7 @@
 //! What the destinations of an office can name, and the one check of a destination.
 
+pub mod reach;
+
 use office::Kind;
 use office::destination::{Destination, Extension, FORMS, Resolver};
 

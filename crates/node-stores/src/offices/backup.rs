@@ -90,8 +90,8 @@ impl Backup {
             if text.parse().is_ok_and(|note: serde_json::Value| note == given_back) {
                 continue;
             }
-            // The notes of members serve only to settle concurrent changes.
-            if office::members::is_note(&format!("{prefix}{key}")) {
+            // Release 0.5 has further notes, which serve only to settle its concurrent changes.
+            if office::notes::Note::of_key(&format!("{prefix}{key}")).is_none() {
                 continue;
             }
             let notes = &mut self.0.entry(OPERATOR.into()).or_default().notes;

@@ -1,16 +1,18 @@
 //! Judges an order by the file, the other objects, the users, and the releases of the hosts.
 
-use std::cell::OnceCell;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use node_config::check::safety;
 use node_config::offices::Catalog;
+use node_config::sections::destinations::reach::Reach;
+use office::typing::Meanings;
 use office::{
-    Address, Cause, Edit, Fields, Kind, Mistake, OPERATOR, Order, Proposal, Refusal, Step, members,
+    Address, Cause, Edit, Fields, Kind, Mistake, OPERATOR, Order, Proposal, Refusal, Step, Verb,
 };
 
 use crate::users::aftermath::Aftermath;
-use crate::users::{Manager, judging, missing};
+use crate::users::lookup::Lookup;
+use crate::users::{Manager, destinations, judging, missing};
 
 /// So many warnings are given about objects that an order does not edit.
 const OTHER_WARNINGS_MAX: usize = 20;
@@ -32,8 +34,8 @@ pub(super) struct Judge<'a> {
     edits: &'a [Edit],
     is_by_tenant: bool,
     over_file: OverFile,
-    /// The addresses of the users of the tenant that gives the order, once they are needed.
-    colleagues: OnceCell<BTreeSet<String>>,
+    /// The new destinations that no call could reach. They are reported after all other mistakes.
+    unreachable: Vec<Mistake>,
     pub(super) warnings: Vec<Mistake>,
     pub(super) aftermath: Aftermath,
 }
@@ -41,35 +43,34 @@ pub(super) struct Judge<'a> {
 impl<'a> Judge<'a> {
     pub(super) fn new(catalog: &'a Catalog, order: &'a Order, over_file: OverFile) -> Self {
         let is_by_tenant = order.scope.is_some();
-        let colleagues = OnceCell::new();
         Self {
             catalog,
             edits: &order.edits,
             is_by_tenant,
             over_file,
-            colleagues,
+            unreachable: Vec::new(),
             warnings: Vec::new(),
             aftermath: Aftermath::default(),
         }
     }
 
-    /// Writes a tenant's plain `11` as `user:11`, which cannot leave the office once 11 is gone.
-    fn name_colleagues(&self, tenant: &str, before: Option<&Fields>, fields: &mut Fields) {
-        let known = before.map(members::plain).unwrap_or_default();
-        let mut names = BTreeSet::new();
-        for name in members::plain(fields).difference(&known) {
-            if self.colleagues(tenant).contains(&format!("{name}@{tenant}")) {
-                names.insert((*name).to_owned());
+    /// The steps whose destinations have to be typed and checked, by their offices. An undo and a
+    /// restore bring objects back exactly as they were.
+    fn steps_with_destinations<'p>(
+        &self,
+        proposal: &'p Proposal,
+    ) -> BTreeMap<&'p str, Vec<&'p Step>> {
+        let mut by_office: BTreeMap<&str, Vec<&Step>> = BTreeMap::new();
+        for (edit, step) in self.edits.iter().zip(&proposal.steps) {
+            let is_brought_back =
+                self.over_file == OverFile::Restores || matches!(edit.verb, Verb::Return(_));
+            if !is_brought_back && destinations::concern(step) {
+                let tenant = step.address.tenant.as_str();
+                let office = if self.catalog.is_own(tenant) { OPERATOR } else { tenant };
+                by_office.entry(office).or_default().push(step);
             }
         }
-        members::name_as_users(fields, &names);
-    }
-
-    fn colleagues(&self, tenant: &str) -> &BTreeSet<String> {
-        self.colleagues.get_or_init(|| {
-            let listing = Manager::of(self.catalog.file()).and_then(|mut it| it.list_of(tenant));
-            listing.unwrap_or_default().rows().into_iter().map(|(user, _)| user).collect()
-        })
+        by_office
     }
 
     /// Refuses a new trunk while the file names no country. A stored trunk can still be changed.
@@ -92,7 +93,6 @@ impl<'a> Judge<'a> {
             self.aftermath = Aftermath::of(&mut users, steps);
             self.aftermath.give_back(self.edits);
             self.warnings.append(&mut self.aftermath.warnings);
-            self.warnings.extend(missing::warnings(&mut users, steps));
         }
     }
 }
@@ -133,10 +133,31 @@ impl office::Judge for Judge<'_> {
             }
             judging::hash_password(self.catalog.file(), address, before, fields)?;
         }
-        if self.is_by_tenant {
-            self.name_colleagues(&address.tenant, before, fields);
-        }
         self.catalog.complete(address, fields)
+    }
+
+    fn meanings(&mut self, proposal: &Proposal) -> BTreeMap<Address, Meanings> {
+        let mut all = BTreeMap::new();
+        let by_office = self.steps_with_destinations(proposal);
+        if by_office.is_empty() {
+            return all;
+        }
+        let Ok(mut manager) = Manager::of(self.catalog.file()) else { return all };
+        let mut users = Lookup::new(&mut manager);
+        users.add_steps(&proposal.steps);
+        for (tenant, steps) in by_office {
+            let Some(office) = self.catalog.proposed(proposal, tenant).office else { continue };
+            let Some(reach) = Reach::of(&office) else { continue };
+            for step in steps {
+                let outcome = destinations::judge(&reach, &mut users, step);
+                all.insert(step.address.clone(), outcome.meanings);
+                // An entry that moves out of the file is not new.
+                if self.over_file != OverFile::Replaces {
+                    self.unreachable.extend(outcome.mistake);
+                }
+            }
+        }
+        all
     }
 
     fn check(&mut self, proposal: &Proposal) -> Result<(), Refusal> {
@@ -145,6 +166,10 @@ impl office::Judge for Judge<'_> {
         }
         let built = self.catalog.check(proposal, self.is_by_tenant)?;
         judging::check(self.catalog, proposal, &built)?;
+        if !self.unreachable.is_empty() {
+            let mistakes = std::mem::take(&mut self.unreachable);
+            return Err(Refusal { cause: Cause::Invalid, mistakes });
+        }
         let of_users = judging::emergency_warnings(self.catalog, proposal, &built);
         let edited: BTreeSet<_> = proposal.steps.iter().map(|step| &step.address).collect();
         let is_edited = |finding: &Mistake| edited.contains(&finding.object);

@@ -1,5 +1,6 @@
 //! Changes of objects against real directories and the real checks.
 
+mod destinations;
 mod emergency;
 mod excerpts;
 mod rights;

@@ -1,6 +1,6 @@
 //! What a change of users brings with it, whichever way it comes and wherever they are kept: a
 //! removal detaches the mailbox, an undo gives it back, and a lock ends the forward of all calls.
-//! A removal or a new number also keeps groups and queues from dialling the old extension outside.
+//! A removal or a new number also keeps objects from dialling the old extension outside.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -13,7 +13,8 @@ use office::switch::{FORWARD, Switches};
 use office::{Address, Edit, Kind, Mistake, OPERATOR, Object, Step, USER};
 
 use super::Manager;
-use super::members::{self, Leaving};
+use super::leaving::Leaving;
+use super::missing;
 use crate::directory::Tables;
 
 /// What is left to be written. It is planned apart, because planning may wait for a database.
@@ -25,7 +26,7 @@ pub(crate) struct Aftermath {
     returned: BTreeMap<Address, u64>,
     /// The switches by which the newly locked users forward all calls.
     forwards: Vec<Address>,
-    leaving: Vec<Leaving>,
+    leaving: Leaving,
     pub(crate) warnings: Vec<Mistake>,
 }
 
@@ -48,7 +49,8 @@ impl Aftermath {
         aftermath.removed.retain(|user| staying.account(&name_of(user)).is_none());
         let removed = BTreeSet::from_iter(&aftermath.removed);
         let has_only_moved = |step: &Step| step.after.is_none() && !removed.contains(&step.address);
-        aftermath.leaving = members::leaving(users, steps, has_only_moved);
+        aftermath.leaving = Leaving::of(users, steps, has_only_moved);
+        aftermath.warnings.extend(missing::warnings(users, steps, &aftermath.leaving));
         aftermath
     }
 
@@ -92,9 +94,7 @@ impl Aftermath {
                 mailbox.detached(tombstone.time_ms).write(log, now_ms, user, Weight::Plain)?;
             }
         }
-        for leaving in &self.leaving {
-            leaving.write(log, author)?;
-        }
+        self.leaving.write(log, author)?;
         self.forwards.iter().try_for_each(|switch| end_forward(log, author, switch))
     }
 }

@@ -7,12 +7,16 @@ mod sheet;
 use std::collections::BTreeMap;
 
 use connector::sheet::SUM_ROWS;
+use node_config::offices::Catalog;
 use node_config::sections::users::account::Account;
 use serde::Serialize;
 use serde_json::{Map, Value};
 use telephone::Plan;
 
 use super::change::{Change, Verb};
+use super::destinations::Forwards;
+use super::judging::objection;
+use super::lookup::Lookup;
 use super::{Listing, Manager, Password, rows};
 pub use sheet::Sheet;
 
@@ -65,25 +69,34 @@ impl Manager {
         let plan = self.only.as_ref().map_or(plan, |tenant| self.domains.plan(tenant));
         let mut done = Imported { mistakes: sheet.mistakes.clone(), ..Imported::default() };
         let (mut changes, mut users, mut lines) = (Vec::new(), Vec::new(), BTreeMap::new());
+        let mut rows = Vec::new();
         for (line, cells) in &sheet.rows {
             let read = cells::fields(cells, plan, sheet.charset)
                 .and_then(|it| self.change_by(it, &known, options, &mut done));
-            let Ok((change, account)) = read.map_err(|why| done.mistakes.push((*line, why))) else {
-                continue;
-            };
+            match read {
+                Ok((change, account)) => rows.push((*line, change, account)),
+                Err(why) => done.mistakes.push((*line, why)),
+            }
+        }
+        let offices = self.offices.clone();
+        if let Some(offices) = &offices {
+            done.mistakes.extend(self.settle_forwards(offices, &mut rows, &known));
+        }
+        for (line, change, account) in rows {
             let address = change.address();
-            if let Some(other) = lines.insert(address.clone(), *line) {
+            if let Some(other) = lines.insert(address.clone(), line) {
                 let remedy = "keep one, with all its numbers in one cell";
-                done.mistakes.push((*line, format!("{address} is also in line {other}: {remedy}")));
+                done.mistakes.push((line, format!("{address} is also in line {other}: {remedy}")));
             } else if let Some(tenant) = self.only.as_ref().filter(|it| **it != change.domain) {
-                done.mistakes.push((*line, format!("{address} is no user of {tenant}")));
+                done.mistakes.push((line, format!("{address} is no user of {tenant}")));
             } else if known.has(&address, Some(&account)) {
                 done.unchanged += 1;
             } else if let Some(refusal) = self.emergency.refusal(&address, &account) {
-                done.mistakes.push((*line, refusal));
-            } else if let Some(why) = (self.objection)(&address, known.account(&address), &account)
+                done.mistakes.push((line, refusal));
+            } else if let Some(offices) = &offices
+                && let Some(why) = objection(offices, &address, known.account(&address), &account)
             {
-                done.mistakes.push((*line, why));
+                done.mistakes.push((line, why));
             } else {
                 let is_new = change.verb == Verb::Add;
                 let has_hash = account.md5.is_some() || account.sha256.is_some();
@@ -107,6 +120,28 @@ impl Manager {
             self.tell_other_sites(&changes)?;
         }
         Ok(done)
+    }
+
+    /// Types the forwards of all rows, and returns those that cannot work with their lines.
+    fn settle_forwards(
+        &mut self,
+        offices: &Catalog,
+        rows: &mut [(u64, Change, Account)],
+        known: &Listing,
+    ) -> Vec<(u64, String)> {
+        // A row may forward to the user of a later row.
+        let mut users = Lookup::new(self);
+        for (_, change, account) in rows.iter() {
+            users.add(&change.address(), account);
+        }
+        let mut forwards = Forwards::new(offices, users);
+        let mut mistakes = Vec::new();
+        for (line, change, account) in rows {
+            if let Err(why) = forwards.settle(change, known.account(&change.address()), account) {
+                mistakes.push((*line, why));
+            }
+        }
+        mistakes
     }
 
     /// The change that a row asks for, and the user after it.

@@ -115,7 +115,7 @@ pub(crate) fn check(
     Ok(())
 }
 
-/// Tells of each user of a proposal who has, loses or forwards to an emergency number.
+/// Tells of each user of a proposal who has or forwards to an emergency number.
 pub(crate) fn emergency_warnings(
     catalog: &Catalog,
     proposal: &Proposal,
@@ -123,7 +123,7 @@ pub(crate) fn emergency_warnings(
 ) -> Vec<Mistake> {
     let mut warnings = Vec::new();
     let mut of_domains = BTreeMap::new();
-    for Step { address, before, after } in &proposal.steps {
+    for Step { address, after, .. } in &proposal.steps {
         if address.kind != Kind::User {
             continue;
         }
@@ -135,9 +135,6 @@ pub(crate) fn emergency_warnings(
         });
         let extensions = extensions_of(address, after.as_ref());
         let mut told: Vec<_> = extensions.iter().filter_map(|it| numbers.warning(it)).collect();
-        for gone in extensions_of(address, before.as_ref()).difference(&extensions) {
-            told.extend(numbers.warning_of_removal(gone));
-        }
         for forward in after.iter().flat_map(|user| listed(user, "forward")) {
             told.extend(numbers.warning_of_destination(forward));
         }
@@ -414,7 +411,7 @@ impl<'a> Users<'a> {
 
 /// Why the objects of its office forbid a user who comes by `/v1/users` or `rehome users`. Only
 /// what is new about the user is judged.
-pub fn objection(
+pub(super) fn objection(
     catalog: &Catalog,
     user: &str,
     old: Option<&Account>,

@@ -4,10 +4,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use std::slice::from_ref;
+use std::sync::Arc;
 
+use admin_api::UserReference;
 use admission::Algorithm;
 use applications::ring::Address;
 use node_config::Config;
+use node_config::offices::Catalog;
 use node_config::sections::emergency::names::NumbersByDomain;
 use node_config::sections::emergency::{self, CountryNumbers};
 use node_config::sections::ring::slips::Slips;
@@ -25,12 +28,12 @@ use serde_json::{Map, Value, json};
 use super::aftermath::{self, Aftermath};
 use super::change::{Change, Verb, told};
 use super::database::Database;
+use super::destinations::Forwards;
+use super::leaving::Leaving;
+use super::lookup::Lookup;
 use super::replicated::Wanted;
-use super::{by_domain, edit, journal, judging, members, missing, replicated, rows, writing};
+use super::{by_domain, edit, journal, judging, missing, replicated, rows, writing};
 use crate::directory::Store;
-
-/// Judges the address of a user, the user as it was, and as it would be.
-type Objection = dyn Fn(&str, Option<&Account>, &Account) -> Option<String> + Send;
 
 /// The users of a configuration. Its methods block, and must not run within an async runtime.
 pub struct Manager {
@@ -44,8 +47,8 @@ pub struct Manager {
     pub(super) database: Option<Database>,
     /// Who makes the changes, for the history of the directory.
     pub by: String,
-    /// Whoever has the offices at hand lets this call [`objection`](super::objection).
-    pub objection: Box<Objection>,
+    /// The offices that new numbers and forwards are checked against.
+    pub offices: Option<Arc<Catalog>>,
     /// The `[[user]]` entries of a configuration that is not changed from here.
     fixed: Accounts,
     /// The directory of a deployment, or that of a lone node.
@@ -324,7 +327,7 @@ impl Manager {
             replicated,
             roster: config.member.is_none().then(|| config.roster.clone()),
             by: crate::directory::offices::by_command(),
-            objection: Box::new(|_, _, _| None),
+            offices: None,
             only: None,
             journal,
         })
@@ -474,7 +477,7 @@ impl Manager {
     ) -> Result<Written, String> {
         let mut change = self.change_of(if exists { Verb::Update } else { Verb::Add }, user);
         change.fields = fields;
-        let new = self.checked(&change)?;
+        let mut new = self.checked(&change)?;
         // A user who has such a name already must still be able to get a new password.
         if (!exists || change.fields.contains_key("numbers") || change.fields.contains_key("login"))
             && let Some(refusal) = self.emergency.refusal(&new.0, &new.1)
@@ -496,8 +499,13 @@ impl Manager {
         if let Some((_, why)) = known.conflicts_with(from_ref(&new)).pop() {
             return Err(why);
         }
-        if let Some(why) = (self.objection)(&new.0, known.account(&new.0), &new.1) {
-            return Err(why);
+        if let Some(offices) = self.offices.clone() {
+            let (address, account) = &mut new;
+            let old = known.account(address);
+            if let Some(why) = judging::objection(&offices, address, old, account) {
+                return Err(why);
+            }
+            Forwards::new(&offices, Lookup::new(self)).settle(&mut change, old, account)?;
         }
         let password = password()?;
         if let Password::Set(password) = &password {
@@ -558,19 +566,14 @@ impl Manager {
 
     /// Removes a user, also from the file or table if the configuration had the same user.
     pub fn remove(&mut self, user: &str) -> Result<Written, String> {
-        let mut written = self.remove_here(user)?;
-        written.warn(self.emergency_names.warning_of_removal(&written.user));
+        let written = self.remove_here(user)?;
         self.tell_other_sites(&[self.change_of(Verb::Remove, user)]).map(|()| written)
     }
 
-    /// What [`Self::remove`] would warn of.
-    pub fn warning_of_removal(&mut self, user: &str) -> Result<Option<String>, String> {
-        let change = self.change_of(Verb::Remove, user);
-        let steps = self.steps_of(from_ref(&change))?;
-        let mut written = Written::default();
-        written.warn(missing::warnings(self, &steps).iter().map(ToString::to_string));
-        written.warn(self.emergency_names.warning_of_removal(&change.address()));
-        Ok(written.warning)
+    /// The destinations that lead to a user, and would lead to nobody after its removal.
+    pub fn references(&mut self, user: &str) -> Result<Vec<UserReference>, String> {
+        let steps = self.steps_of(&[self.change_of(Verb::Remove, user)])?;
+        missing::references(self, &steps[0])
     }
 
     fn remove_here(&mut self, user: &str) -> Result<Written, String> {
@@ -650,7 +653,7 @@ impl Manager {
         let steps = self.steps_of(changes)?;
         let are_outside = are_inline || !are_replicated;
         let mut written = if are_outside {
-            self.name_members_first(&steps);
+            self.type_destinations_first(&steps);
             self.write_outside(user, changes, are_inline)?
         } else {
             Written { user, source: replicated::NAME.into(), ..Written::default() }
@@ -666,24 +669,22 @@ impl Manager {
             return Ok(written);
         }
         written.warn(aftermath.warnings.iter().map(ToString::to_string));
-        written.warn(missing::warnings(self, &steps).iter().map(ToString::to_string));
         Ok(written)
     }
 
-    /// Keeps groups and queues inside the office before a file or a database loses their members,
+    /// Types the destinations that name these users before a file or a database loses them,
     /// because a crash can come between the two writes. `user:11` also rings a user who stays.
-    fn name_members_first(&mut self, steps: &[Step]) {
-        let Some(store) = &self.replicated else { return };
-        if !members::leaving(self, steps, |_| false).iter().any(|it| it.has_members(store)) {
+    fn type_destinations_first(&mut self, steps: &[Step]) {
+        if Leaving::of(self, steps, |_| false).is_empty() {
             return;
         }
         // The removal of a user who is not there is refused, and the name may be an outside number.
         let known = self.around(&steps.iter().map(|it| it.address.clone()).collect::<Vec<_>>());
         let is_unknown = |step: &Step| known.account(&aftermath::name_of(&step.address)).is_none();
-        let leaving = members::leaving(self, steps, is_unknown);
+        let leaving = Leaving::of(self, steps, is_unknown);
         if let Some(store) = &self.replicated {
             // A failing directory must not stop a removal. The aftermath tries again, and warns.
-            drop(writing::name_members(store, &leaving, &self.by));
+            drop(writing::type_destinations(store, &leaving, &self.by));
         }
     }
 
@@ -699,7 +700,8 @@ impl Manager {
         }
         let steps = self.steps_of(changes)?;
         let mut written = self.write_outside(user, changes, are_inline)?;
-        written.warn(missing::warnings(self, &steps).iter().map(ToString::to_string));
+        let warnings = missing::warnings(self, &steps, &Leaving::default());
+        written.warn(warnings.iter().map(ToString::to_string));
         Ok(written)
     }
 

@@ -1,20 +1,23 @@
-//! Warns of destinations that name a user who is not there. They are not refused, because the user
-//! may come later, and from a source that Rehome does not write.
+//! Finds the destinations that lead to a user, and warns of those whose user is not there. These
+//! are not refused, because the user may come later, and from a source that Rehome does not write.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use admin_api::UserReference;
 use node_config::Config;
 use node_config::sections::destinations;
 use node_config::sections::users::account;
-use office::destination::{self, Destination};
+use office::destination::Destination;
+use office::typing;
 use office::{Address, Kind, Mistake, OPERATOR, Object, Office, Step};
 use telephone::Number;
 
+use super::Manager;
 use super::aftermath::office_of;
-use super::judging::{extensions_of, listed, lost_extensions};
+use super::judging::{extensions_of, lost_extensions};
+use super::leaving::Leaving;
 use super::replicated::Wanted;
-use super::{Manager, members};
 
 /// The warnings of `/v1/users` have to fit into a header.
 const WARNINGS_MAX: usize = 10;
@@ -53,10 +56,8 @@ fn mentions(address: &Address, object: &Object) -> Vec<Mention> {
         field: field.into(),
         text: text.into(),
     };
-    if address.kind == Kind::User {
-        return listed(object, "forward").map(|text| mention("forward", text)).collect();
-    }
-    destination::all_in(&object.fields).iter().map(|(field, text)| mention(field, text)).collect()
+    let all = typing::destinations(address.kind, &object.fields);
+    all.iter().map(|(field, text)| mention(field, text)).collect()
 }
 
 impl Mention {
@@ -86,7 +87,7 @@ pub(crate) fn concerns(step: &Step) -> bool {
 }
 
 /// The warnings for some steps, which may have been stored already.
-pub(crate) fn warnings(users: &mut Manager, steps: &[Step]) -> Vec<Mistake> {
+pub(super) fn warnings(users: &mut Manager, steps: &[Step], leaving: &Leaving) -> Vec<Mistake> {
     let mut by_office: BTreeMap<&str, Vec<&Step>> = BTreeMap::new();
     for step in steps {
         by_office.entry(office_of(&users.domains, &step.address.tenant)).or_default().push(step);
@@ -95,32 +96,61 @@ pub(crate) fn warnings(users: &mut Manager, steps: &[Step]) -> Vec<Mistake> {
     for (office, steps) in by_office {
         if steps.iter().any(|step| concerns(step)) {
             // Users who cannot be read have their own alarm.
-            warnings.extend(of_office(users, office, &steps).unwrap_or_default());
+            warnings.extend(of_office(users, office, &steps, leaving).unwrap_or_default());
         }
     }
     warnings.truncate(WARNINGS_MAX);
     warnings
 }
 
-fn of_office(users: &mut Manager, office: &str, steps: &[&Step]) -> Result<Vec<Mistake>, String> {
-    let mut suspects: Vec<_> = steps.iter().flat_map(|step| new_mentions(step)).collect();
+/// All that leads to a user whom a step removes.
+pub(super) fn references(
+    users: &mut Manager,
+    removal: &Step,
+) -> Result<Vec<UserReference>, String> {
+    let office = office_of(&users.domains, &removal.address.tenant);
+    let mut references = Vec::new();
+    for Mention { object, field, text } in mentions_of_lost(users, office, &[removal])? {
+        references.push(UserReference { path: object.to_string(), field, destination: text });
+    }
+    Ok(references)
+}
+
+/// The destinations of an office that name an extension which these steps take from a user.
+fn mentions_of_lost(
+    users: &mut Manager,
+    office: &str,
+    steps: &[&Step],
+) -> Result<Vec<Mention>, String> {
     let mut lost = BTreeSet::new();
-    let mut gone = BTreeSet::new();
     for step in steps {
         for extension in lost_extensions(step) {
-            lost.insert(extension);
-            gone.insert(account::number_key(extension, &step.address.tenant));
+            lost.insert(account::number_key(extension, &step.address.tenant));
         }
     }
-    if !gone.is_empty() {
-        for (address, object) in &objects_with_destinations(users, office, steps)? {
-            let all = mentions(address, object).into_iter();
-            suspects.extend(all.filter(|mention| is_among(users, &gone, mention)));
-        }
-        for mention in &users.mentions_of_file {
-            if mention.object.tenant == office && is_among(users, &gone, mention) {
-                suspects.push(mention.clone());
-            }
+    if lost.is_empty() {
+        return Ok(Vec::new());
+    }
+    let mut all = Vec::new();
+    for (address, object) in &objects_with_destinations(users, office, steps)? {
+        all.extend(mentions(address, object));
+    }
+    all.extend(users.mentions_of_file.iter().filter(|it| it.object.tenant == office).cloned());
+    all.retain(|mention| is_among(users, &lost, mention));
+    Ok(all)
+}
+
+fn of_office(
+    users: &mut Manager,
+    office: &str,
+    steps: &[&Step],
+    leaving: &Leaving,
+) -> Result<Vec<Mistake>, String> {
+    let mut suspects: Vec<_> = steps.iter().flat_map(|step| new_mentions(step)).collect();
+    suspects.extend(mentions_of_lost(users, office, steps)?);
+    for mention in &mut suspects {
+        if let Some(typed) = leaving.meaning(&mention.object, &mention.text) {
+            mention.text.clone_from(typed);
         }
     }
     // Most changes end here, without a look at each user.
@@ -131,10 +161,15 @@ fn of_office(users: &mut Manager, office: &str, steps: &[&Step]) -> Result<Vec<M
     let mut warnings = Vec::new();
     for mention in suspects.iter().filter(|mention| !is_among(users, &present, mention)) {
         let mut what = format!("`{}` leads to no user", mention.text);
-        let is_rewritten = members::is_plain_member(&mention.field, &mention.text)
-            && lost.contains(mention.text.as_str());
-        if mention.user().is_none() && !is_rewritten {
-            what += ", so its calls go to the routes";
+        if mention.user().is_none() {
+            let domain = own_domain(users, mention);
+            // A group or a queue never dials an emergency number.
+            let is_member = typing::MEMBERS.iter().any(|field| mention.field.ends_with(field));
+            if !users.emergency_names.is_emergency(&mention.text, domain) {
+                what += ", so its calls go to the routes";
+            } else if !is_member {
+                what += ", so it now means the emergency service";
+            }
         }
         warnings.push(Mistake::new(
             &mention.object,
@@ -218,12 +253,16 @@ fn is_among(users: &Manager, keys: &BTreeSet<String>, mention: &Mention) -> bool
     keys_named(users, mention).iter().any(|key| keys.contains(key))
 }
 
-/// The keys under which a call would look for the user of a destination.
-fn keys_named(users: &Manager, mention: &Mention) -> Vec<String> {
-    let own_domain = match users.domains.first() {
+fn own_domain<'a>(users: &'a Manager, mention: &'a Mention) -> &'a str {
+    match users.domains.first() {
         Some(first) if mention.object.tenant == OPERATOR => first,
         Some(_) | None => &mention.object.tenant,
-    };
+    }
+}
+
+/// The keys under which a call would look for the user of a destination.
+fn keys_named(users: &Manager, mention: &Mention) -> Vec<String> {
+    let own_domain = own_domain(users, mention);
     let named = mention.user().unwrap_or(&mention.text);
     let (name, domain) = named.split_once('@').unwrap_or((named, own_domain));
     let mut keys = vec![account::number_key(name, domain)];

@@ -7,7 +7,7 @@ use office::{Address, Base, Cause, Claims, Edit, Fields, Order, Proposal, Refusa
 
 use super::aftermath::Aftermath;
 use super::change::{Change, Verb};
-use super::members::Leaving;
+use super::leaving::Leaving;
 use crate::directory::Store;
 
 /// The [`Manager`](super::Manager) has judged the users already, by the same rules for every
@@ -67,11 +67,11 @@ pub(super) fn to_directory(
     }
 }
 
-/// Rewrites plain members such as `11` as `user:11`. Its own author makes this a separate batch in
-/// the history, so that an undo of the user's removal does not make them plain again.
-pub(super) fn name_members(store: &Store, leaving: &[Leaving], by: &str) -> Result<(), String> {
+/// Rewrites plain destinations such as `11` as `user:11`. Its own author makes this a separate
+/// batch in the history, so that an undo of the user's removal does not make them plain again.
+pub(super) fn type_destinations(store: &Store, leaving: &Leaving, by: &str) -> Result<(), String> {
     let author = author(&format!("{by}, before a change of users"));
-    store.change(|log| leaving.iter().try_for_each(|office| office.write(log, &author)))
+    store.change(|log| leaving.write(log, &author))
 }
 
 /// Notes changes of users who are kept in a file or a database.

@@ -9,7 +9,8 @@ import { all, fresh, mayChange, OWN, separateEngines } from "./office.js";
 import { phoneSettings, registrations } from "./phones.js";
 import { listen, soundRoute } from "./sounds.js";
 import { stoppers } from "./stopping.js";
-import { ofOffice, toggle, togglesOf } from "./switches.js";
+import { ofOffice } from "./switches.js";
+import { toggle, togglesOf } from "./toggles.js";
 import { canClose, waysOf } from "./ways.js";
 
 /** Things of these kinds have no effect until something names them, or they have a number. */

@@ -9,7 +9,8 @@ import { edit } from "./editor.js";
 import { formOf } from "./forms.js";
 import { actions, heading } from "./lists.js";
 import { fresh, mayChange, texts } from "./office.js";
-import { ofOffice, toggle } from "./switches.js";
+import { ofOffice } from "./switches.js";
+import { toggle } from "./toggles.js";
 import { waysOf } from "./ways.js";
 
 /** A number with so many digits is no extension. */

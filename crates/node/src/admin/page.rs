@@ -37,8 +37,8 @@ const FILES: &[(&str, &str, &str)] = files! {
         "customer/hours.js" "customer/legs.js" "customer/lists.js" "customer/main.js"
         "customer/map.js" "customer/office.js" "customer/phones.js" "customer/provider.js"
         "customer/rare.js" "customer/saving.js" "customer/sounds.js" "customer/stopping.js"
-        "customer/switches.js" "customer/tenants.js" "customer/voicemail.js" "customer/ways.js"
-        "customer/week.js";
+        "customer/switches.js" "customer/tenants.js" "customer/toggles.js" "customer/voicemail.js"
+        "customer/ways.js" "customer/week.js";
     "text/javascript; charset=utf-8": "api.js" "calls.js" "charts.js" "conversation.js" "dialog.js"
         "dom.js" "end.js" "hosts.js" "machines.js" "main.js" "orders.js" "overview.js" "queues.js"
         "recent.js" "story.js" "trunk-figures.js" "trunks.js";

@@ -5,7 +5,7 @@ mod phones;
 
 use std::sync::Arc;
 
-use admin_api::{UserLine, UserOrder, UserSettings, UsersReply};
+use admin_api::{UserLine, UserOrder, UserReferences, UserSettings, UsersReply};
 use axum::Router;
 use axum::extract::rejection::QueryRejection;
 use axum::extract::{Extension, Json, Path, Query, State};
@@ -14,7 +14,7 @@ use axum::response::{IntoResponse as _, Response};
 use axum::routing::get;
 use node_config::{Config, Role};
 use node_stores::directory::LOOK_EVERY;
-use node_stores::users::{Manager, Password, Written, objection};
+use node_stores::users::{Manager, Password, Written};
 use office::destination::{Destination, texts};
 use office::{Fields, Kind, OPERATOR};
 use serde::Deserialize;
@@ -122,8 +122,7 @@ impl Users {
             scope.confirm(&config)?;
             let mut manager =
                 Manager::within(catalog.file(), scope.tenant()).map_err(Refusal::conflict)?;
-            let offices = catalog.clone();
-            manager.objection = Box::new(move |user, old, new| objection(&offices, user, old, new));
+            manager.offices = Some(catalog.clone());
             job(&mut manager, catalog.file(), scope)
         };
         let done = timeout(ANSWER_WITHIN, async {
@@ -149,6 +148,7 @@ pub(super) fn routes<S>(users: Option<Users>) -> Router<S> {
     Router::new()
         .route("/v1/users", get(list))
         .route("/v1/users/{user}", get(one).put(set).delete(remove))
+        .route("/v1/users/{user}/references", get(references))
         .route("/v1/tenants/{tenant}/phones", get(phones::list))
         .with_state(users.map(Arc::new))
 }
@@ -210,6 +210,22 @@ async fn one(
     });
     let found = found.await?;
     Ok(with_etag(Some(etag(&found.settings)), found))
+}
+
+async fn references(
+    Extension(scope): Extension<Scope>,
+    users: Shared,
+    Path(user): Path<String>,
+) -> Result<Json<UserReferences>, Refusal> {
+    let users = available(users)?;
+    let user = scope.user(&user)?;
+    let found = users.read(scope, move |manager, _, scope| {
+        if manager.find(&user).map_err(|why| scope.unreadable(why))?.is_none() {
+            return Err(Refusal { status: 404, error: format!("there is no user `{user}`") });
+        }
+        manager.references(&user).map_err(|why| scope.unreadable(why))
+    });
+    Ok(Json(UserReferences { references: found.await? }))
 }
 
 /// Reads a user as `GET /v1/users/{user}` returns it. A PUT compares its ETag with this reading.

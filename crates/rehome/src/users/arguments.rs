@@ -50,11 +50,14 @@ pub(crate) enum Command {
     /// Prints all users as CSV, without their passwords.
     #[command(after_help = "Examples:\n  rehome users export --config office.toml > staff.csv")]
     Export(Common),
-    /// Removes a user. Calls that have begun go on.
+    /// Removes a user, after listing the numbers, menus, groups and forwards that lead to it.
     #[command(after_help = "Examples:\n  rehome users remove 11@acme.example")]
     Remove {
         /// NAME or NAME@DOMAIN.
         user: String,
+        /// Does not ask at a terminal, even if something leads to the user.
+        #[arg(long)]
+        yes: bool,
         /// Checks and shows the change, and stores nothing.
         #[arg(long)]
         dry_run: bool,

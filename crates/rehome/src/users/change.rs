@@ -1,5 +1,8 @@
 //! Changes one user, and reports the fields before and after.
 
+use std::io::{self, IsTerminal as _};
+
+use admin_api::UserReference;
 use cli::entries::{Fields, differences};
 use node_stores::users::{ForwardOfAll, Manager, Password, Written, random_password};
 use serde_json::{Value, json};
@@ -74,19 +77,29 @@ impl<'a> Change<'a> {
         Ok(self.finish(report, &done.user, generated))
     }
 
-    pub(super) fn remove(mut self, is_dry_run: bool) -> Result<Report, String> {
-        if is_dry_run {
-            let report = self.preview("removed", None)?;
-            // A server has no dry run for users.
-            if let Store::Direct(users, _) = &mut self.store
-                && let Some(warning) = users.warning_of_removal(&self.user)?
-            {
-                eprintln!("warning: {warning}");
+    pub(super) fn remove(mut self, is_dry_run: bool, is_confirmed: bool) -> Result<Report, String> {
+        // A source with a mistake must still take the removal that mends it.
+        let references = self.store.references(&self.user).unwrap_or_else(|why| {
+            eprintln!("warning: what leads to {} cannot be listed: {why}", self.user);
+            Vec::new()
+        });
+        if !references.is_empty() {
+            eprintln!("These lead to {}, and will lead to nobody:", self.user);
+            for UserReference { path, field, destination } in &references {
+                eprintln!("  {path}, {field}: {destination}");
             }
-            return Ok(report);
+            if !is_dry_run && !is_confirmed && io::stdin().is_terminal() {
+                cli::undo::ask()?;
+            }
         }
-        let done = self.store.remove(&self.user)?;
-        Ok(self.report(&done, "removed from"))
+        let mut report = if is_dry_run {
+            self.preview("removed", None)?
+        } else {
+            let done = self.store.remove(&self.user)?;
+            self.report(&done, "removed from")
+        };
+        report.json["references"] = json!(references);
+        Ok(report)
     }
 
     pub(super) fn lock(mut self) -> Result<Report, String> {

@@ -1,5 +1,6 @@
 //! Where a command finds the users: in their files and databases, or at a running server.
 
+use admin_api::UserReference;
 use cli::UsersAtServer;
 use cli::entries::Fields;
 use node_config::Config;
@@ -88,6 +89,13 @@ impl Store<'_> {
             Err("this is a dry run".into())
         });
         if has_passed { Ok(()) } else { stopped.map(drop) }
+    }
+
+    pub(super) fn references(&mut self, user: &str) -> Result<Vec<UserReference>, String> {
+        match self {
+            Self::Direct(users, _) => users.references(user),
+            Self::Server(server) => server.references(user).map_err(told),
+        }
     }
 
     pub(super) fn remove(&mut self, user: &str) -> Result<Written, String> {

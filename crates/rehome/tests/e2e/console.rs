@@ -40,6 +40,7 @@ fn start(stage: &Stage, edge: SocketAddr, pair: &Pair) -> [Node; 3] {
             + &config::patient_with_peers(&at.sites(id, "operator"))
             + "[registrar]\ndomains = ['office.example']\n"
             + &format!("[users]\nfile = {:?}\n", stage.path(&format!("users{id}.toml")))
+            + "home_prefixes = ['+49']\n"
             + &format!("[[peer]]\nname = 'pbx'\naddress = '{}'\n", pair.caller.local.ip())
             + "dial = ['*']  # the PBX checks them\n";
         let look = stage.write(&format!("look{id}"), &format!("{SITE_TOKEN}-look"));
@@ -98,7 +99,7 @@ fn both_sites_have_the_changed_users(stage: &Stage) {
         let users = serde_json::from_str::<Value>(&listed).expect("it is JSON")["users"].take();
         assert_eq!(
             json!([users[0]["user"], users[0]["forward"], users[0]["ring_s"], users[1]]),
-            json!(["ann@office.example", ["+4930123", "carol"], 9, null])
+            json!(["ann@office.example", ["+4930123", "user:carol"], 9, null])
         );
         let password = std::fs::File::open(stage.write("password", "the second one"));
         let mut check = Command::new(PROGRAM);

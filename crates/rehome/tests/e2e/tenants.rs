@@ -92,8 +92,9 @@ fn tenant_of_last_call(all: &Provider) -> Value {
 fn breach_by(all: &mut Provider, probes: &Probes) -> Option<String> {
     let forward =
         ["100@a.test".into(), format!("sip:112@{}", all.at(CarrierOfA)), "+493011111".into()];
-    let user = json!({ "settings": { "forward": forward } }).to_string();
-    all.client("operator").text("PUT", "/v1/users/102@b.test", &user).expect("it is sound");
+    // The API refuses these forwards, but a file can have them.
+    let user = format!("[[user]]\nname = '102'\ndomain = 'b.test'\nforward = {forward:?}\n");
+    all.stage.write("users.toml", &(all.stage.read("users.toml") + &user));
     all.wait_for_users(5);
     // The phones answer without SDP, so this call has none.
     let offer = std::mem::take(&mut all.offer);

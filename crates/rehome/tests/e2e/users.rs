@@ -110,7 +110,11 @@ fn users_are_added_changed_and_removed_while_the_server_runs() {
         json!([["+44", "001"], null, null])
     );
 
-    assert!(users(&stage, "add ann --change --forward bob --no-wait", "").0);
+    let (is_good, said) = users(&stage, "add ann --change --forward bob --no-wait", "");
+    assert!(!is_good && said.to_string().contains("no user has that name"), "{said}");
+    let by_hand =
+        stage.read("users.toml").replace("name = \"ann\"", "name = 'ann'\nforward = ['bob']");
+    std::fs::rename(stage.write("edited", &by_hand), stage.path("users.toml")).expect("a file");
     let (is_good, said) = users(&stage, "check", "");
     assert!(is_good && said["warnings"][0].to_string().contains("forwarded to `bob`"), "{said}");
 

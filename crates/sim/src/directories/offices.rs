@@ -13,9 +13,10 @@ use std::sync::Arc;
 use directory::{Entry, Log as _, Message, Pages, Weight};
 use office::history::{self, Author};
 use office::life::Life;
+use office::typing::{self, Meanings};
 use office::{
     Address, Base, Claim, Claims, Comeback, Edit, Fields, Kind, Ledger, OPERATOR, Object, Office,
-    Order, Proposal, Refusal, Verb, departure, members, succession,
+    Order, Proposal, Refusal, Verb, succession,
 };
 use serde_json::{Value, json};
 
@@ -50,6 +51,8 @@ pub enum Bug {
     NoSweep,
     /// A host knows only the claims that were made there.
     LocalClaims,
+    /// An edit stores its destinations as they are written.
+    PlainDestinations,
 }
 
 impl Disk {
@@ -108,8 +111,10 @@ impl Ledger for Disk {
     }
 }
 
-/// This judge takes any fields, since their meaning is tested with the real checks.
-pub(crate) struct Lenient;
+/// This judge takes any fields, since their meaning is tested with the real checks. It gives the
+/// members of the group these meanings.
+#[derive(Default)]
+pub(crate) struct Lenient(Meanings);
 
 impl office::Judge for Lenient {
     fn inherited(&self, _: &Address) -> Result<Option<Fields>, Refusal> {
@@ -118,6 +123,10 @@ impl office::Judge for Lenient {
 
     fn complete(&self, _: &Address, _: Option<&Fields>, _: &mut Fields) -> Result<(), Refusal> {
         Ok(())
+    }
+
+    fn meanings(&mut self, _: &Proposal) -> BTreeMap<Address, Meanings> {
+        BTreeMap::from([(group(), self.0.clone())])
     }
 
     fn check(&mut self, _: &Proposal) -> Result<(), Refusal> {
@@ -151,6 +160,24 @@ impl Host {
     fn read(&self, address: &Address) -> Option<Object> {
         let Ok(object) = Object::read(&self.disk, address);
         object
+    }
+
+    fn plain_members(&self) -> BTreeSet<String> {
+        let fields = self.read(&group()).map(|group| group.fields).unwrap_or_default();
+        let members = typing::destinations(Kind::Group, &fields).into_iter();
+        members.filter_map(|(_, text)| typing::plain_name(text, OWN)).collect()
+    }
+
+    /// The typed forms of the members whose users still exist here.
+    fn meanings(&self) -> Meanings {
+        let mut meanings = Meanings::new();
+        for name in MEMBERS {
+            let Ok(tombstone) = self.disk.get(&member_key(name));
+            if tombstone.is_none() {
+                meanings.insert(name.into(), typing::typed(Kind::User, name));
+            }
+        }
+        meanings
     }
 
     fn life(&self, tenant: &str) -> u32 {
@@ -242,6 +269,13 @@ pub fn run(seed: u64, bug: Option<Bug>) -> Result<(), String> {
         world.order(0, vec![put(user, &json!({ "md5": STOLEN }), Base::Absent)]);
     }
     world.order(0, vec![put(capped(), &json!({}), Base::Absent)]);
+    // All hosts begin with a group whose members are plain, as release 0.5 has stored them.
+    let plain = Object::with(Fields::from_iter([("members".into(), json!(MEMBERS[..3]))]));
+    let Ok(_) =
+        history::write(&mut world.hosts[0].disk, &Author::default(), &group(), Some(&plain));
+    world.hosts[0].follow(true);
+    world.converse(0, 1, 20)?;
+    world.converse(1, 2, 20)?;
     for _ in 0..STEPS {
         world.step(&mut rng)?;
     }
@@ -314,10 +348,9 @@ impl World {
         let mut listed =
             fields.get("members").and_then(Value::as_array).cloned().unwrap_or_default();
         let name = rng.pick(&MEMBERS);
-        let Ok(tombstone) = host.disk.get(&member_key(name));
-        if listed.contains(&name.into()) {
-            listed.retain(|member| member != name);
-        } else if tombstone.is_none() {
+        let count = listed.len();
+        listed.retain(|member| member != name && *member != typing::typed(Kind::User, name));
+        if listed.len() == count && host.meanings().contains_key(name) {
             listed.push(name.into());
         }
         let fields = json!({ "members": listed, "edited_ms": self.now_ms });
@@ -328,8 +361,10 @@ impl World {
         let host = &mut self.hosts[here];
         let author = Author { by: String::new(), at_ms: self.now_ms + host.clock_ahead_ms };
         let name = rng.pick(&MEMBERS);
-        let names = BTreeSet::from([name.to_owned()]);
-        let Ok(()) = departure::leave(&mut host.disk, &author, OPERATOR, &names, &BTreeSet::new());
+        if host.plain_members().contains(name) {
+            let meanings = host.meanings();
+            let Ok(()) = typing::store(&mut host.disk, &author, &group(), &meanings);
+        }
         let Ok(()) =
             directory::write(&mut host.disk, author.at_ms, &member_key(name), None, Weight::Plain);
         host.follow(true);
@@ -414,7 +449,9 @@ impl World {
         let host = &mut self.hosts[here];
         let author = Author { by: String::new(), at_ms: self.now_ms + host.clock_ahead_ms };
         let order = Order { edits, author, ..Order::default() };
-        let Ok(outcome) = office::change(&mut host.disk, &host.claims, &mut Lenient, &order);
+        let is_typed = self.bug != Some(Bug::PlainDestinations);
+        let mut judge = Lenient(if is_typed { host.meanings() } else { Meanings::new() });
+        let Ok(outcome) = office::change(&mut host.disk, &host.claims, &mut judge, &order);
         host.follow(true);
         outcome.is_ok()
     }
@@ -508,10 +545,7 @@ impl World {
         }
         self.judge_names()?;
         let host = &self.hosts[0];
-        let fields = host.read(&group()).map(|group| group.fields).unwrap_or_default();
-        if let Some(name) =
-            members::plain(&fields).into_iter().find(|it| self.removed.contains(*it))
-        {
+        if let Some(name) = host.plain_members().intersection(&self.removed).next() {
             return Err(format!("the removed member {name} is a plain number"));
         }
         self.judge_safeguards()?;
@@ -554,7 +588,13 @@ mod tests {
 
     #[test]
     fn each_planted_bug_is_found() {
-        for bug in [Bug::NoEtags, Bug::SplitBatches, Bug::NoSweep, Bug::LocalClaims] {
+        for bug in [
+            Bug::NoEtags,
+            Bug::SplitBatches,
+            Bug::NoSweep,
+            Bug::LocalClaims,
+            Bug::PlainDestinations,
+        ] {
             assert!((0..200).any(|seed| run(seed, Some(bug)).is_err()), "{bug:?}");
         }
     }

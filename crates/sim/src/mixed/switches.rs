@@ -63,7 +63,8 @@ impl Directories {
         let disk = &mut self.disks[site];
         let Ok(order) = wish.order(disk, &address, &asker);
         if let Some(order) = order {
-            let Ok(changed) = office::change(disk, &Claims::default(), &mut Lenient, &order);
+            let Ok(changed) =
+                office::change(disk, &Claims::default(), &mut Lenient::default(), &order);
             changed.expect("nothing has come between the reading and the change");
             self.processes[site].has_written = true;
         } else if !self.processes[site].has_written {

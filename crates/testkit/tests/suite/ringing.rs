@@ -11,7 +11,7 @@ fn office(users: Value, mut settings: Value) -> Kit {
     (settings["domains"], settings["ring_s"]) = (json!(["example.com"]), json!(20));
     Kit::new().with::<Ring>(settings).kills_max(12).service(USERS, move |asked| {
         let uri = asked.body["user"].as_str().expect("a user is asked for");
-        let name = uri.trim_start_matches("sip:").trim_end_matches("@example.com");
+        let name = uri.trim_start_matches("sip:").split('@').next().unwrap();
         let mut entry = users[name].clone();
         entry["known"] = json!(!entry.is_null());
         entry
@@ -165,6 +165,39 @@ fn a_refusal_comes_at_once_and_says_why() {
             scene.refuse("desk", said);
             scene.expect_status("alice", status);
         }
+    });
+}
+
+#[test]
+fn users_who_name_each_other_by_their_kind_ring_once_and_pay_under_their_own_address() {
+    let users = json!({
+        "bob": { "forward": ["user:carol"] },
+        "carol": { "forward": ["user:bob", "user:21", "0301"] },
+    });
+    office(users, json!({})).kills_max(20).check(|scene| {
+        scene.register("bob", "desk");
+        scene.register("carol", "hers");
+        scene.call("alice", "bob");
+        scene.refuse("desk", 486);
+        scene.refuse("hers", 486);
+        assert_eq!(scene.ringing(), ["0301"]);
+        scene.answer("0301");
+        let invite = last(scene, "0301", "INVITE");
+        assert!(invite.header("Diversion").unwrap().starts_with("<sip:carol@example.com>;"));
+        scene.hang_up("alice");
+        assert_eq!(scene.accounts()[0].payer, "sip:carol@example.com");
+    });
+}
+
+#[test]
+fn a_number_whose_user_is_gone_does_not_dial_that_extension_outside() {
+    let settings = json!({ "numbers": { "+4930123": "21", "+4930124": "22" } });
+    office(json!({ "22": {} }), settings).check(|scene| {
+        scene.register("22", "desk");
+        scene.call("alice", "+4930123");
+        expect_refusal(scene, "alice", 404, "No Such User");
+        scene.call("alice", "+4930124");
+        scene.expect_ringing("desk");
     });
 }
 

@@ -62,15 +62,6 @@ impl Numbers {
              colleague, write \"user:{number}\""
         ))
     }
-
-    /// What has to be known when an extension goes, if that is an emergency number.
-    pub fn warning_of_removal(&self, extension: &str) -> Option<String> {
-        let number = self.all().find(|number| *number == extension)?;
-        Some(format!(
-            "a menu, number or forward that leads to \"{number}\" now means the emergency service: \
-             change any that meant this user"
-        ))
-    }
 }
 
 impl Office<'_> {
@@ -153,10 +144,9 @@ impl NumbersByDomain {
         Some(format!("{address}: {what}"))
     }
 
-    /// What is to be told when the user `name@domain` is removed.
-    pub fn warning_of_removal(&self, address: &str) -> Option<String> {
-        let (name, domain) = address.rsplit_once('@')?;
-        self.in_domain(domain).warning_of_removal(name)
+    /// Whether a number is an emergency number in the office with this domain.
+    pub fn is_emergency(&self, number: &str, domain: &str) -> bool {
+        self.in_domain(domain).all().any(|known| known == number)
     }
 }
 

@@ -138,8 +138,7 @@ fn a_name_that_is_an_emergency_number_is_told_and_stays_valid() {
     host.make(json!({ "ch.test": { "country": "CH", "home_prefixes": ["+41"] } }));
     for (edits, told) in [
         (json!({ "a.test/users/112": {} }), "whoever dials 112 makes an emergency call"),
-        (json!({ "a.test/users/11": { "forward": ["112"] } }), "write \"user:112\""),
-        (json!({ "a.test/users/112": null }), "now means the emergency service"),
+        (json!({ "a.test/users/11": { "dial": ["110"], "forward": ["110"] } }), "\"user:110\""),
         (json!({ "own.test/users/al": { "numbers": ["911"] } }), "whoever dials 911"),
         (json!({ "a.test/groups/all": { "members": ["11", "110"] } }), "only a user 110 rings"),
         (json!({ "a.test/numbers/60": { "to": "110" } }), "sent to the emergency service"),

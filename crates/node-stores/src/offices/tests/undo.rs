@@ -147,8 +147,8 @@ fn one_change_is_taken_out_and_later_ones_stay() {
         left,
         "a.test/menus/main, `tries`: it has been changed again since; undo that first\n"
     );
-    let keys = json!({ "1": "11", "2": "11" });
-    let expected = json!({ "number": "500", "otherwise": "11", "keys": keys, "tries": 3 });
+    let keys = json!({ "1": "user:11", "2": "user:11" });
+    let expected = json!({ "number": "500", "otherwise": "user:11", "keys": keys, "tries": 3 });
     assert_eq!(host.fields("a.test/menus/main"), expected);
     let unknown = host.try_undo("a.test", &Point::Change("0".into()), ALL).unwrap_err();
     assert_has(&unknown, "the history has no such change");

@@ -1,22 +1,24 @@
 //! What comes with the change of a user, by each way of making it.
 
-use std::collections::BTreeSet;
-use std::fs::File;
 use std::time::{Duration, Instant};
-
-use node_base::files::lock::FileLock;
-use office::departure;
-use office::undo::Point;
 
 use super::*;
 use crate::users::{Directory, Manager, Password, Written, mailbox_since_ms};
 
 impl Host {
-    fn manager(&self) -> Manager {
-        Manager::of(self.offices.catalog.file()).unwrap()
+    pub(super) fn manager(&self) -> Manager {
+        let file = self.offices.catalog.file();
+        let mut manager = Manager::of(file).unwrap();
+        manager.offices = Some(self.offices.catalog.with_file(file).into());
+        manager
     }
 
-    fn put_user(&self, user: &str, exists: bool, fields: Value) -> Result<Written, String> {
+    pub(super) fn put_user(
+        &self,
+        user: &str,
+        exists: bool,
+        fields: Value,
+    ) -> Result<Written, String> {
         self.manager()
             .put(user, exists, serde_json::from_value(fields).unwrap(), || Ok(Password::Keep))
     }
@@ -25,13 +27,18 @@ impl Host {
         mailbox_since_ms(self.offices.catalog.file(), user).unwrap() > 0
     }
 
-    fn warned(&mut self, edits: &Value) -> String {
+    pub(super) fn warned(&mut self, edits: &Value) -> String {
         self.ask(None, edits).unwrap().warnings.iter().map(ToString::to_string).collect()
     }
 }
 
+pub(super) fn fields_at(host: &Host, path: &str) -> Fields {
+    let address = Address::parse(path).unwrap();
+    host.store().read(|log| office::Object::read(log, &address)).unwrap().unwrap().fields
+}
+
 #[track_caller]
-fn wait(mut holds: impl FnMut() -> bool) {
+pub(super) fn wait(mut holds: impl FnMut() -> bool) {
     let began = Instant::now();
     while !holds() {
         assert!(began.elapsed() < Duration::from_secs(60), "waited in vain");
@@ -129,176 +136,6 @@ fn a_destination_without_its_user_gets_a_warning() {
     let told = host.warned(&json!({ "a.test/users/11": null }));
     assert!(told.contains("queues/700, `agents`") && told.contains("users/99"), "{told}");
     assert!(host.manager().remove("99@a.test").unwrap().warning.unwrap().contains(lacks));
-}
-
-#[test]
-fn no_group_or_queue_dials_a_removed_user_outside() {
-    for is_by_order in [true, false] {
-        let mut host = Host::with_customer("users-members");
-        host.make(json!({
-            "a.test/users/ann": { "numbers": ["12"] },
-            "a.test/groups/all": { "members": ["11", "12", "11833", "+491701234567"] },
-            "a.test/queues/701": { "agents": ["ann", "11"] },
-            "a.test/numbers/20": { "to": "12" },
-        }));
-        let outside = "`12` leads to no user, so its calls go to the routes";
-        let foreseen = host.manager().warning_of_removal("ann@a.test").unwrap().unwrap();
-        assert!(foreseen.contains(outside), "{foreseen}");
-        let told = if is_by_order {
-            host.warned(&json!({ "a.test/users/ann": null }))
-        } else {
-            host.manager().remove("ann@a.test").unwrap().warning.unwrap()
-        };
-        assert!(told.contains(outside) && told.contains("groups/all"), "{told}");
-        let stored = |path: &str, field: &str| {
-            let address = Address::parse(path).unwrap();
-            let object = host.store().read(|log| office::Object::read(log, &address)).unwrap();
-            object.unwrap().fields[field].clone()
-        };
-        let members = json!(["11", "user:12", "11833", "+491701234567"]);
-        assert_eq!(stored("a.test/groups/all", "members"), members);
-        assert_eq!(stored("a.test/queues/701", "agents"), json!(["user:ann", "11"]));
-    }
-}
-
-#[test]
-fn a_renumbered_member_is_not_dialled_outside_and_a_public_number_is_told_as_outside() {
-    for is_by_order in [true, false] {
-        let mut host = Host::with_customer("users-renumbered");
-        host.make(json!({
-            "a.test/users/ann": { "numbers": ["12", "13", "+493011112"] },
-            "a.test/groups/all": { "members": ["12", "13", "+493011112"] },
-        }));
-        let numbers = json!({ "numbers": ["13", "14"] });
-        let told = if is_by_order {
-            host.warned(&json!({ "a.test/users/ann": numbers }))
-        } else {
-            host.put_user("ann@a.test", true, numbers).unwrap().warning.unwrap()
-        };
-        assert!(told.contains("12` leads to no user;") && !told.contains("`13`"), "{told}");
-        assert!(told.contains("`+493011112` leads to no user, so its calls go to"), "{told}");
-        let address = Address::parse("a.test/groups/all").unwrap();
-        let group = host.store().read(|log| office::Object::read(log, &address)).unwrap().unwrap();
-        assert_eq!(group.fields["members"], json!(["user:12", "13", "+493011112"]));
-    }
-}
-
-#[test]
-fn a_group_is_safe_before_a_file_loses_its_member_and_an_undo_does_not_expose_it_unseen() {
-    let mut host = Host::new("users-members-first");
-    host.make(json!({ "-/groups/all": { "members": ["boss", "11833"] } }));
-    let group = Address::parse("-/groups/all").unwrap();
-    let members = |host: &Host| {
-        let object = host.store().read(|log| office::Object::read(log, &group)).unwrap();
-        object.unwrap().fields["members"].clone()
-    };
-    assert!(host.manager().remove("11833").is_err());
-    assert_eq!(members(&host), json!(["boss", "11833"]));
-
-    // The removal stands still at the lock of the file, where a crash could end it.
-    let lock = FileLock::wait_for(File::open(host.folder.path()).unwrap()).unwrap();
-    let mut manager = host.manager();
-    let removal = std::thread::spawn(move || manager.remove("boss").map(drop));
-    wait(|| members(&host) == json!(["user:boss", "11833"]));
-    super::undo::next_ms();
-    drop(lock);
-    removal.join().unwrap().unwrap();
-
-    let plan = |path: &str| {
-        let part = host.offices.part(path).unwrap();
-        host.offices.plan_undo(part, &Point::Last, Default::default()).unwrap()
-    };
-    assert!(plan("-").edits.is_empty());
-    let order = Order { edits: plan("-/groups/all").edits, is_dry_run: true, ..Order::default() };
-    let told = host.offices.change(&order, false).unwrap().warnings;
-    let told: String = told.iter().map(ToString::to_string).collect();
-    assert!(told.contains("`boss` leads to no user, so its calls go to the routes"), "{told}");
-    assert!(!told.contains("11833"), "{told}");
-}
-
-#[test]
-fn members_who_are_removed_on_both_sides_of_a_cut_are_not_dialled_outside() {
-    let mut here = Host::with_customer("users-members-here");
-    let mut there = Host::new("users-members-there");
-    here.make(json!({
-        "a.test/users/12": {}, "a.test/users/13": {},
-        "a.test/groups/all": { "members": ["11", "12", "13", "11833"] },
-    }));
-    here.meet(&mut there);
-    let members = |host: &Host| fields_at(host, "a.test/groups/all")["members"].clone();
-
-    here.make(json!({ "a.test/users/12": null }));
-    super::undo::next_ms();
-    there.make(json!({ "a.test/users/13": null }));
-    here.meet(&mut there);
-    for host in [&here, &there] {
-        assert_eq!(members(host), json!(["11", "user:12", "user:13", "11833"]));
-    }
-
-    // The operator may still mean the number of a carrier.
-    super::undo::next_ms();
-    there.make(json!({ "a.test/groups/all": { "members": ["11", "12"] } }));
-    here.meet(&mut there);
-    for host in [&here, &there] {
-        assert_eq!(members(host), json!(["11", "12"]));
-    }
-}
-
-fn fields_at(host: &Host, path: &str) -> Fields {
-    let address = Address::parse(path).unwrap();
-    host.store().read(|log| office::Object::read(log, &address)).unwrap().unwrap().fields
-}
-
-#[test]
-fn a_member_who_is_added_while_its_user_leaves_behind_a_cut_is_not_dialled_outside() {
-    let mut here = Host::with_customer("users-added-here");
-    let mut there = Host::new("users-added-there");
-    here.make(json!({
-        "a.test/users/al": { "numbers": ["83"] }, "a.test/users/14": {}, "own.test/users/84": {},
-        "a.test/groups/all": { "members": ["11", "14"] },
-    }));
-    here.meet(&mut there);
-
-    here.make(json!({ "a.test/groups/all": { "members": ["11"] } }));
-    here.make(json!({ "a.test/users/al": { "numbers": ["85"] }, "a.test/users/14": null }));
-    here.make(json!({ "own.test/users/84": null }));
-    super::undo::next_ms();
-    there.make(json!({
-        "a.test/groups/all": { "members": ["11", "14", "83", "84"] },
-        "a.test/queues/700": { "agents": ["11", "83"] },
-        "-/groups/new": { "members": ["83", "84"] },
-    }));
-    here.meet(&mut there);
-
-    for host in [&here, &there] {
-        let members = json!(["11", "user:14", "user:83", "84"]);
-        assert_eq!(fields_at(host, "a.test/groups/all")["members"], members);
-        assert_eq!(fields_at(host, "a.test/queues/700")["agents"], json!(["11", "user:83"]));
-        assert_eq!(fields_at(host, "-/groups/new")["members"], json!(["83", "user:84"]));
-    }
-}
-
-#[test]
-fn only_the_newest_lost_extensions_keep_a_note_at_each_host() {
-    let mut here = Host::new("users-notes-here");
-    let mut there = Host::new("users-notes-there");
-    let leave = |host: &Host, at_ms: u64, extensions: std::ops::Range<u32>| {
-        let author = Author { by: "a test".into(), at_ms };
-        let extensions = extensions.map(|number| number.to_string()).collect();
-        let spared = BTreeSet::new();
-        let leaving =
-            host.store().change(|log| departure::leave(log, &author, "-", &extensions, &spared));
-        leaving.unwrap();
-    };
-    leave(&here, 1, 1000..4000);
-    leave(&there, 2, 5000..8000);
-    here.meet(&mut there);
-
-    let notes = here.store().list("note/-/0/member/").unwrap();
-    assert_eq!(notes, there.store().list("note/-/0/member/").unwrap());
-    assert_eq!(notes.len(), 4096);
-    assert!(notes.iter().all(|(extension, _)| extension.as_str() >= "2904"));
-    assert!(Backup::default().with_notes(here.store()).unwrap().is_empty());
 }
 
 #[test]

@@ -2,7 +2,8 @@
 
 mod spoken;
 
-use serde_json::Value;
+use node_stores::directory::Store;
+use serde_json::{Value, json};
 
 use super::provider::Party::{self, A100, B100, B101, CarrierOfB};
 use super::provider::{PATIENCE, Provider, header};
@@ -112,7 +113,15 @@ fn a_user_forwards_all_calls_within_the_own_rights() {
     let unlocked = rehome(&["users", "unlock", "101@b.test", "--no-wait", "--config", &file]);
     assert_has(&unlocked.succeeded(), &["069123456", "b.test/switches/forward.101 on:=false"]);
 
-    all.objects("b", "patch b.test/switches/forward.101 to=+44123456789").succeeded();
+    let abroad = "patch b.test/switches/forward.101 to=+44123456789";
+    assert_has(&all.objects("b", abroad).err, &["this user may not dial it"]);
+    // Each call checks the rights again.
+    let allow = |dial: &str| {
+        rehome(&["users", "set", "101@b.test", dial, "--config", &file]).succeeded();
+    };
+    allow("dial=+44");
+    all.objects("b", abroad).succeeded();
+    allow("dial=");
     assert_eq!(all.dial_code(B100, "101"), "403 Forwarding Not Allowed");
     // Whoever gets the calls can still put one through.
     assert_eq!(all.dial_code(B101, "*72100"), "200 Switched On");
@@ -178,13 +187,19 @@ fn no_tenant_sets_or_sees_a_switch_of_the_other() {
         ("b.test/switches/pause.100~a.test on:=true", "no user of this office"),
         ("b.test/switches/forward.100 on:=true to=trunk:a/1", "ask the operator"),
         ("b.test/switches/forward.100 on:=true", "needs a destination"),
+        ("b.test/switches/forward.101 on:=true to=100@a.test", "this user may not dial it"),
         ("b.test/switches/paws.100", "pause.USER"),
         ("b.test/switches/night number=112", "no feature code"),
         ("b.test/switches/night number=*721", "another feature code"),
     ] {
         assert_has(&all.objects("b", &format!("put {line}")).err, &[told]);
     }
-    all.objects("b", "put b.test/switches/forward.101 on:=true to=100@a.test").succeeded();
+    // Release 0.5 has stored such a forward.
+    let forward = json!({ "fields": { "on": true, "to": "100@a.test" } }).to_string();
+    let store = Store::open(&all.stage.path("data/office")).expect("the server has made it");
+    let key = "office/b.test/0/switch/forward.101";
+    store.write(vec![(key.into(), Some(forward))]).expect("the folder is writable");
+    wait_until("the forward", PATIENCE, || all.switch("forward.101")["to"] == "100@a.test");
     all.objects("b", "put b.test/switches/night number=*28").succeeded();
     all.objects("a", "put a.test/switches/night number=*28").succeeded();
     assert_eq!(all.ask(A100, "INVITE sip:*28@a.test", ""), 200);

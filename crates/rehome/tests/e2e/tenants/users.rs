@@ -5,9 +5,9 @@ use std::fs;
 use serde_json::{Value, json};
 
 use super::objects::with_sound_on;
-use super::provider::Party::B101;
+use super::provider::Party::{B101, CarrierOfB};
 use super::provider::{PATIENCE, Provider};
-use crate::harness::program::assert_has;
+use crate::harness::program::{assert_has, rehome};
 use crate::harness::stage::Stage;
 use crate::harness::wait_for;
 
@@ -36,6 +36,30 @@ fn an_office_sees_its_own_phones_and_labels() {
         assert_eq!(user["settings"]["display_name"], label);
         assert!(!all.stage.read("users.toml").contains("Bea"));
     }
+}
+
+#[test]
+fn a_removal_lists_what_leads_to_the_user_whose_callers_then_stay_inside() {
+    let mut all = Provider::start("users_removed", true);
+    let admin = all.admin().to_string();
+    let users = |words: &str| {
+        let words = ["users"].into_iter().chain(words.split(' '));
+        rehome(&words.chain(["--admin", &admin, "--token", "b"]).collect::<Vec<_>>())
+    };
+    users("add 112@b.test --no-password").succeeded();
+    users("set 100@b.test forward=112").succeeded();
+    all.objects("b", "put b.test/numbers/+494022225 to=112").succeeded();
+    let leading =
+        ["b.test/numbers/+494022225, to: user:112", "b.test/users/100, forward: user:112"];
+    assert_has(&users("remove 112@b.test --dry-run").err, &leading);
+    assert!(all.client("a").get::<Value>("/v1/users/112@b.test/references").is_err());
+
+    let removed = users("remove 112@b.test");
+    assert_has(&removed.err, &leading);
+    removed.succeeded();
+    all.wait_for_users(4);
+    assert_eq!(all.ask(CarrierOfB, "INVITE sip:494022225@b.test", ""), 404);
+    assert_eq!(all.heard, []);
 }
 
 #[test]
