@@ -33,4 +33,7 @@ pub struct RouteInForce {
     pub route: crate::OfficeObject,
     /// The path of an earlier route that takes all of its calls.
     pub hidden_by: Option<String>,
+    /// Whether it is one of the operator's routes, which this tenant follows.
+    #[serde(default)]
+    pub followed: bool,
 }

@@ -38,7 +38,7 @@ use crate::print;
 use applications::ApplicationsArguments;
 use cdrs::CdrsArguments;
 use end::EndArguments;
-use nouns::{Noun, Verb};
+use nouns::{Noun, RouteVerb, Verb};
 use partitions::PartitionsArguments;
 use quarantine::QuarantineCommand;
 pub use registered::RegisteredArguments;
@@ -76,7 +76,7 @@ pub enum Command {
     Numbers(Verb),
     /// The dial plan: which trunks carry which outside calls.
     #[command(subcommand, mut_subcommands = |verb| Noun::Route.describe(verb))]
-    Routes(Verb),
+    Routes(RouteVerb),
     /// Logins for the console and the API.
     #[command(subcommand, mut_subcommands = |verb| Noun::Token.describe(verb))]
     Tokens(Verb),
@@ -429,7 +429,8 @@ pub(crate) fn run(command: &Command) -> Result<String, ClientError> {
         }
         Command::Tenants(verb) => Noun::Tenant.run(verb),
         Command::Numbers(verb) => Noun::Number.run(verb),
-        Command::Routes(verb) => Noun::Route.run(verb),
+        Command::Routes(RouteVerb::Usual(verb)) => Noun::Route.run(verb),
+        Command::Routes(RouteVerb::Follow(follow)) => follow.run(),
         Command::Tokens(verb) => Noun::Token.run(verb),
         Command::Trunks { verb: Some(verb), .. } => Noun::Trunk.run(verb),
         Command::Trunks { verb: None, figures } => trunks::run(figures),

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use node_stores::directory::Store;
+use node_stores::directory::{Store, gate};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
@@ -62,7 +62,7 @@ impl Member {
 }
 
 impl Kind for Member {
-    const PREFIX: &str = "member/";
+    const PREFIX: &str = gate::MEMBER;
 }
 
 /// The digest of a host's token for monitoring, by the digest of its admin token. So both stop
@@ -166,8 +166,12 @@ pub(crate) struct Release {
 
 impl Release {
     /// The release of this program.
-    pub(crate) const OWN: Self =
-        Self { number: 6, newest_edition: 2027, knows_keys_after_0_4: true, reads_objects: true };
+    pub(crate) const OWN: Self = Self {
+        number: gate::RELEASE,
+        newest_edition: 2027,
+        knows_keys_after_0_4: true,
+        reads_objects: true,
+    };
 }
 
 impl State {
@@ -188,7 +192,7 @@ pub(crate) struct Crash {
 }
 
 impl Kind for State {
-    const PREFIX: &str = "state/";
+    const PREFIX: &str = gate::STATE;
 }
 
 /// The last drill. There is one entry, without a name.

@@ -8,19 +8,6 @@ use directory::Message;
 use node_stores::directory::Store;
 
 use crate::Outcome;
-use crate::entries::{Kind as _, Member, Release, State};
-
-/// The hosts that keep the gate closed. A host that is away counts as it last reported, and one
-/// that has not joined does not count.
-pub(crate) fn hosts_of_0_5(store: &Store) -> Outcome<Vec<String>> {
-    let mut older = Vec::new();
-    for name in Member::all(store)?.into_keys() {
-        if State::get(store, &name)?.unwrap_or_default().release.number < Release::OWN.number {
-            older.push(name);
-        }
-    }
-    Ok(older)
-}
 
 /// Refuses to exchange the directory with a host that is too old.
 pub(crate) fn admit(message: &Message) -> Outcome {
@@ -38,7 +25,7 @@ pub(crate) fn keep_edition(store: &Store, old_text: &str, new_text: &str) -> Out
     if !has_edition(old_text) || has_edition(new_text) {
         return Ok(());
     }
-    let older = hosts_of_0_5(store)?;
+    let older = store.hosts_of_0_5()?;
     if older.is_empty() {
         return Ok(());
     }
@@ -52,6 +39,7 @@ pub(crate) fn keep_edition(store: &Store, old_text: &str, new_text: &str) -> Out
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::entries::{Kind as _, Member, State};
 
     const STATE_OF_0_5: &str =
         r#"{"newest_edition":2027,"knows_keys_after_0_4":true,"reads_objects":true}"#;
@@ -65,7 +53,7 @@ mod tests {
         }
         State::of_this_release().put(&store, "a").unwrap();
         store.write(vec![("state/b".into(), Some(STATE_OF_0_5.into()))]).unwrap();
-        assert_eq!(hosts_of_0_5(&store).unwrap(), ["b"]);
+        assert_eq!(store.hosts_of_0_5().unwrap(), ["b"]);
         assert!(keep_edition(&store, "edition = 2027", "").unwrap_err().contains(": b\n"));
         keep_edition(&store, "", "country = 'DE'").unwrap();
 

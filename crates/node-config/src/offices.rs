@@ -28,6 +28,7 @@ use crate::sections::tenant::Tenant;
 use crate::sections::trunk::Trunk;
 pub use building::Built;
 pub(crate) use building::NOWHERE;
+use dial_plan::Offer;
 pub use fields::{Prompt, typed};
 use forwards::Forwards;
 pub use roster::{Holder, Roster};
@@ -53,6 +54,8 @@ pub struct Catalog {
     trunks: HashMap<String, Trunks>,
     /// The same trunks by their names.
     trunks_by_name: BTreeMap<String, Arc<Trunk>>,
+    /// What the tenants that follow the operator's routes get.
+    offer: Arc<Offer>,
     mentions: Mentions,
     forwards: Forwards,
     /// The tenants that have used up their share of the storage.
@@ -91,6 +94,7 @@ impl Catalog {
             claims: Arc::default(),
             trunks: HashMap::new(),
             trunks_by_name: BTreeMap::new(),
+            offer: Arc::default(),
             mentions: Mentions::default(),
             forwards: Forwards::default(),
             full: BTreeSet::new(),
@@ -164,7 +168,8 @@ impl Catalog {
             tenants.extend(self.set_claims(&tenant, claims));
         }
         tenants.remove(FILE);
-        if tenants.contains(OPERATOR) {
+        let has_operator = tenants.contains(OPERATOR);
+        if has_operator {
             self.outdated.offices.extend(self.forwards.to_trunks.iter().cloned());
         }
         for tenant in tenants {
@@ -178,6 +183,9 @@ impl Catalog {
                 self.renew_trunks(&tenant);
             }
             self.outdated.offices.insert(tenant);
+        }
+        if has_operator && self.file.role.has_engine() && self.renew_offer() {
+            self.outdated.offices.extend(self.followers());
         }
     }
 
@@ -225,7 +233,9 @@ impl Catalog {
         let object = self.file.roster.tenant(tenant);
         let settings = object.as_deref().or(self.section(tenant));
         let plan = settings.map_or(self.file.plan, |tenant| tenant.plan(self.file.plan));
-        Model { filed: &self.entries, stored: self.office(tenant), plan }
+        let stored = self.office(tenant);
+        let followed = settings.and_then(|tenant| self.followed_by(tenant, &stored, |_| true));
+        Model { filed: &self.entries, stored, plan, followed }
     }
 
     /// The domains of all tenants, and of those that are gone.

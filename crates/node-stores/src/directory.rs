@@ -5,6 +5,7 @@
 
 mod filed;
 mod gaps;
+pub mod gate;
 pub(crate) mod offices;
 mod revisions;
 mod settings;

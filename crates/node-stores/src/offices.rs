@@ -5,6 +5,7 @@ mod call_back;
 mod changing;
 mod coming;
 mod erasure;
+mod following;
 pub mod holdings;
 mod judge;
 mod listing;

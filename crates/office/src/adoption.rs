@@ -98,7 +98,10 @@ impl Adoption {
             }
         }
         let mut keys = holder.clone();
-        crate::change::patch(&mut keys, &dial_plan::patch_for(&staying));
+        crate::change::patch(
+            &mut keys,
+            &dial_plan::patch_for(staying.iter().map(|route| &route.fields)),
+        );
         if keys[TABLE].as_object().is_some_and(Fields::is_empty) {
             keys[TABLE] = Value::Null;
         }

@@ -1,7 +1,8 @@
 //! The routes of an office in the order in which a call tries them.
 //!
 //! A route is an object, or a row of the table `b2bua`, which the file or a tenant has. Objects
-//! come before the rows, and default routes come last.
+//! come before the rows, and default routes come last. A tenant without a table can follow the
+//! operator's routes, which then stand in the place of its rows.
 
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
@@ -14,6 +15,8 @@ use crate::{Entry, Fields, Kind, Model, Office, Source};
 
 /// The field of a tenant, and the section of the file, that has a table of routes.
 pub const TABLE: &str = "b2bua";
+/// The field that lets a tenant without a table follow the operator's routes.
+pub const FOLLOWS: &str = "follows_routes";
 /// The keys of a table that make up its default route.
 const OF_DEFAULT: [&str; 6] = ["next_hop", "table", "ask", "host", "relay", "profile"];
 
@@ -84,7 +87,8 @@ impl Model<'_> {
         let mut routes = objects(&self.stored, self.plan);
         let Some(holder) = self.get(Kind::Tenant, "") else { return routes };
         let mut taken: BTreeSet<_> = routes.iter().map(|route| route.name.clone()).collect();
-        for fields in holder.fields.get(TABLE).map(rows).unwrap_or_default() {
+        let own = holder.fields.get(TABLE).map(rows);
+        for fields in own.or_else(|| self.followed.clone()).unwrap_or_default() {
             let name = free_name(&fields, &mut taken);
             routes.push(Route { name, source: holder.source, fields, version: None });
         }
@@ -121,13 +125,13 @@ fn free_name(route: &Fields, taken: &mut BTreeSet<String>) -> String {
 
 /// The merge patch of a tenant, or of the file, after which its table has exactly these rows.
 #[must_use]
-pub fn patch_for(rows: &[Route]) -> Fields {
+pub fn patch_for<'a>(rows: impl IntoIterator<Item = &'a Fields>) -> Fields {
     let mut table = Fields::new();
     for key in OF_DEFAULT {
         table.insert(key.into(), Value::Null);
     }
     let mut listed = Vec::new();
-    for Route { fields, .. } in rows {
+    for fields in rows {
         if is_default(fields) {
             table.extend(fields.clone());
         } else {

@@ -38,6 +38,8 @@ pub struct Model<'a> {
     pub stored: Arc<Office>,
     /// How the office dials, which decides the order of its routes.
     pub plan: Plan,
+    /// The operator's routes, if this is a tenant that follows them.
+    pub followed: Option<Vec<Fields>>,
 }
 
 impl Model<'_> {

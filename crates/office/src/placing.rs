@@ -21,6 +21,8 @@ pub struct Placed {
     pub of_file: Vec<file::Edit>,
     /// What the edits of entries that are no objects come to.
     pub steps: Vec<Step>,
+    /// The tenants that get a table of their own, because a route that they followed is edited.
+    former_followers: Vec<String>,
 }
 
 /// Places the edits of an order. An entry that does not exist yet is made in `of_new_entries`.
@@ -52,6 +54,18 @@ pub fn place<'a>(
 }
 
 impl Placed {
+    /// What the writer should know beyond the edits.
+    #[must_use]
+    pub fn warnings(&self) -> Vec<String> {
+        let warning = |tenant| {
+            format!(
+                "{tenant} has routes of its own from now on, and no longer follows yours: \
+                 `rehome routes follow --tenant {tenant}` takes that back"
+            )
+        };
+        self.former_followers.iter().map(warning).collect()
+    }
+
     fn add_office(
         &mut self,
         model: &Model<'_>,
@@ -87,8 +101,11 @@ impl Placed {
             return Err(crate::change::edited_twice(&address));
         }
         let holder = model.get(Kind::Tenant, "");
-        let edit =
-            Edit { address, verb: Verb::Patch(dial_plan::patch_for(&rows)), base: Base::Any };
+        if model.followed.is_some() {
+            self.former_followers.push(address.tenant.clone());
+        }
+        let table = dial_plan::patch_for(rows.iter().map(|row| &row.fields));
+        let edit = Edit { address, verb: Verb::Patch(table), base: Base::Any };
         match holder.and_then(|it| it.version) {
             Some(seen) => self.of_objects.push(Edit { base: Base::Version(seen.into()), ..edit }),
             None => self.of_file.push(in_file(&step(&edit, holder.map(|it| it.fields))?)?),

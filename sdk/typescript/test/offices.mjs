@@ -172,7 +172,7 @@ async function aCustomerComes() {
   await type("Main number", "+497114440");
   await look("new-customer");
   await press(dialog, "Next");
-  await see(dialog, "Send calls by shared, then spare");
+  await see(dialog, "Send calls by your routes");
   await type("Megabytes of storage", "200");
   await look("proposal");
   await press(dialog, "Add the customer");
@@ -180,7 +180,9 @@ async function aCustomerComes() {
   await confirm("Done");
   await see(page, "Dr. <b>Form</b>");
   const { fields } = await read("tenants/form.test");
-  assert.deepEqual(fields.b2bua.next_hop, ["shared", "spare"]);
+  assert.equal(fields.follows_routes, true);
+  const { in_force } = await read("dial-plan?tenant=form.test");
+  assert.deepEqual(in_force.at(-1).route.fields.next_hop, ["shared", "spare"]);
   assert.equal(fields.outside_minutes_per_day, 1000);
   assert.equal(fields.storage_bytes_max, 200_000_000);
   return token;

@@ -2,6 +2,7 @@
 //! is one batch, which edits an entry where it is kept.
 
 mod change;
+mod follow;
 mod help;
 mod list;
 mod routes;
@@ -63,6 +64,17 @@ pub enum Verb {
     },
 }
 
+/// The verbs of `rehome routes`.
+#[derive(Clone, Debug, Subcommand)]
+pub enum RouteVerb {
+    #[command(flatten)]
+    Usual(Verb),
+    /// Lets tenants follow your routes in place of their own. It shows the change, and asks first.
+    #[command(after_help = "Examples:\n  rehome routes follow --tenant acme.example\n  \
+                            rehome routes follow --all --dry-run")]
+    Follow(follow::Follow),
+}
+
 #[derive(Clone, Debug, Args)]
 pub struct Entry {
     name: String,
@@ -100,7 +112,7 @@ impl Noun {
         };
         let is_own = entry.tenant.as_deref().is_none_or(|tenant| tenant == OWN);
         if self == Self::Route && is_own && !entry.how.target.json {
-            return Ok(text + routes::note_on_tenants(&entry.how.target.client()?));
+            return Ok(text + &routes::note_on_tenants(&entry.how.target.client()?));
         }
         Ok(text)
     }

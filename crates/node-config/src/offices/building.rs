@@ -105,9 +105,11 @@ impl Catalog {
         of_operator: Option<&Trunks>,
     ) -> Built<'_> {
         let mut mistakes = own.map(|trunks| trunks.mistakes.clone()).unwrap_or_default();
+        let mut is_following = false;
         let mut office = if stored.tenant == OPERATOR {
             self.file.office()
-        } else if let Some(tenant) = self.tenant_of(stored, &mut mistakes) {
+        } else if let Some(mut tenant) = self.tenant_of(stored, &mut mistakes) {
+            is_following = self.follow(&mut tenant, stored, of_operator);
             self.file.office_of(tenant)
         } else {
             return Built { mistakes, ..Built::default() };
@@ -128,7 +130,7 @@ impl Catalog {
             default_route: None,
         };
         // An office that can have no objects was checked as a whole with the file.
-        if !stored.objects.is_empty() || self.file.why_no_objects().is_none() {
+        if !stored.objects.is_empty() || is_following || self.file.why_no_objects().is_none() {
             builder.lay_over(&mut office);
             builder.add_routes(&mut office.b2bua, office.plan);
             builder.check(&mut office);
@@ -140,6 +142,30 @@ impl Catalog {
             builder.mistakes.clear();
         }
         Built { office: Some(office), mistakes: builder.mistakes, warnings: builder.warnings }
+    }
+
+    /// Gives a tenant the operator's routes as its table, if it follows them. Says whether it does.
+    fn follow(&self, tenant: &mut Tenant, stored: &Stored, of_operator: Option<&Trunks>) -> bool {
+        let has_trunk = |name: &str| {
+            self.file.trunk.iter().any(|trunk| trunk.name == name)
+                || of_operator
+                    .and_then(|trunks| trunks.usable.get(name))
+                    .is_some_and(|it| it.shared)
+        };
+        let routes = self.followed_by(tenant, stored, has_trunk);
+        // From here on, the checks see an ordinary tenant with or without routes.
+        tenant.follows_routes = false;
+        let Some(routes) = routes else { return false };
+        if !routes.is_empty() {
+            let mut table =
+                dial_plan::patch_for(&routes).remove(dial_plan::TABLE).unwrap_or_default();
+            if let Some(keys) = table.as_object_mut() {
+                keys.retain(|_, value| !value.is_null());
+            }
+            // A route that cannot be read is a mistake of the operator's office.
+            tenant.b2bua = serde_json::from_value(table).ok();
+        }
+        true
     }
 
     /// An object counts in place of the file's entry, whose menus, groups, queues and rooms stay.

@@ -20,6 +20,7 @@ impl Catalog {
         copy.in_file = self.in_file.clone();
         copy.entries = self.entries.clone();
         copy.claims = self.claims.clone();
+        copy.offer = self.offer.clone();
         copy.forwards = self.forwards.of(tenant);
         copy.full.extend(self.full.get(tenant).cloned());
         for name in [OPERATOR, tenant] {
@@ -41,9 +42,13 @@ impl Catalog {
 
     /// The roster is left to the whole catalog, which may be further ahead.
     pub(super) fn take_into_excerpt(&mut self, offices: Vec<Office>) {
+        let has_operator = offices.iter().any(|office| office.tenant == OPERATOR);
         for office in offices {
             self.trunks.insert(office.tenant.clone(), self.trunks_of(&office));
             self.offices.insert(office.tenant.clone(), Arc::new(office));
+        }
+        if has_operator {
+            self.renew_offer();
         }
     }
 }

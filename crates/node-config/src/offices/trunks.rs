@@ -32,15 +32,23 @@ pub(super) struct Trunks {
 }
 
 /// All that the checks of an office read of a trunk that it names. Calls look up the rest.
-pub(super) fn outline(trunk: &Trunk) -> (Serves, bool, bool, Option<bool>, Option<String>) {
-    let Trunk { emergency, number, .. } = trunk;
-    (
-        trunk.serves(),
-        trunk.is_international(),
-        trunk.carries_emergency_calls(),
-        *emergency,
-        number.clone(),
-    )
+#[derive(PartialEq, Eq)]
+pub(super) struct Outline {
+    serves: Serves,
+    pub(super) is_international: bool,
+    carries_emergency_calls: bool,
+    emergency: Option<bool>,
+    number: Option<String>,
+}
+
+pub(super) fn outline(trunk: &Trunk) -> Outline {
+    Outline {
+        serves: trunk.serves(),
+        is_international: trunk.is_international(),
+        carries_emergency_calls: trunk.carries_emergency_calls(),
+        emergency: trunk.emergency,
+        number: trunk.number.clone(),
+    }
 }
 
 /// All that a tenant without a route reads of a trunk; `None` if that trunk is of no use to it.

@@ -157,6 +157,7 @@ pub(crate) fn check_routes(office: &Office<'_>, findings: &mut Findings<'_>) {
     let Some(b2bua) = &office.b2bua else {
         // The calls of an IMS core go back to it.
         if !office.awaits_objects
+            && !office.tenant.as_ref().is_some_and(|tenant| tenant.follows_routes)
             && office.file.installed.taking_calls().is_empty()
             && !office.file.peer.iter().any(|it| it.ims)
         {

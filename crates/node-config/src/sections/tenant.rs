@@ -69,8 +69,12 @@ pub struct Tenant {
     #[serde(default)]
     pub(super) location: Vec<super::emergency::location::Location>,
     /// The tenant's routes, with the keys of `[b2bua]`. Emergency calls take them too. Default:
-    /// only emergency calls leave, by the shared trunks.
+    /// yours with `follows_routes`; else only emergency calls leave, by the shared trunks.
     pub b2bua: Option<B2bua>,
+    /// Without `b2bua` and a default route, it uses your routes over the shared trunks. Commands
+    /// and the API set this for a new tenant.
+    #[serde(default)]
+    pub(crate) follows_routes: bool,
     /// `ring_s`, `last` and `push`, as in `[ring]`. Default: their defaults, and your `push`.
     pub(super) ring: Option<Ring>,
     /// Its music on hold, or `""` for none. Default: `media.music`.

@@ -7,7 +7,7 @@ use node_config::offices::Catalog;
 use office::{Address, Cause, Kind, Mistake, Order, Prepared, Refusal, Step};
 
 use super::judge::{Judge, OverFile};
-use super::{ChangeError, Changed, Offices, coming, take_news, writable};
+use super::{ChangeError, Changed, Offices, coming, following, take_news, writable};
 use crate::directory::Tables;
 use crate::users::aftermath::Aftermath;
 
@@ -129,6 +129,11 @@ impl Checker<'_> {
     fn check_with(&self, log: &Tables<'_>, catalog: &Catalog) -> Verdict<Checked> {
         let mut judge = Judge::new(catalog, self.order, self.over_file);
         let prepared = office::prepare(log, catalog.claims(), &mut judge, self.order)?;
+        if let Ok(prepared) = &prepared
+            && let Some(refusal) = following::objection_of_0_5(log, &prepared.steps)?
+        {
+            return Ok(Err(refusal));
+        }
         let file = log.text_of_file()?;
         Ok(prepared.map(|prepared| Checked {
             prepared,

@@ -89,11 +89,13 @@ impl Offices {
     /// The routes of an office in their order.
     pub fn routes(&self, tenant: &str) -> Vec<RouteInForce> {
         let address = |name: &str| Address::new(tenant, Kind::Route, name);
+        let is_following = self.catalog.model(tenant).followed.is_some();
         let mut all = Vec::new();
         for (route, hidden_by) in self.catalog.routes(tenant) {
             all.push(RouteInForce {
                 route: shown(&address(&route.name), route.entry()),
                 hidden_by: hidden_by.map(|name| address(&name).to_string()),
+                followed: is_following && route.is_in_table(),
             });
         }
         all

@@ -3,6 +3,7 @@
 mod destinations;
 mod emergency;
 mod excerpts;
+mod following;
 mod rights;
 mod safeguards;
 mod sources;

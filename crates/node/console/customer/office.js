@@ -104,9 +104,14 @@ async function objects(office, kind) {
 /** @type {(office: Office) => Promise<Thing[]>} */
 async function routesInForce(office) {
   const query = office.domain === OWN ? "" : `?tenant=${encodeURIComponent(office.domain)}`;
-  /** @type {{ in_force: { route: OfficeObject, hidden_by: string | null }[] }} */
+  /** @type {{ in_force: { route: OfficeObject, hidden_by: string | null,
+   *   followed?: boolean }[] }} */
   const { in_force } = await get(office, `/v1/dial-plan${query}`);
-  return in_force.map((it) => ({ ...thingOf("route", it.route), hiddenBy: it.hidden_by }));
+  return in_force.map((it) => ({
+    ...thingOf("route", it.route),
+    hiddenBy: it.hidden_by,
+    followed: it.followed,
+  }));
 }
 
 /** @type {(office: Office, domain: string, gaps: string[]) => Promise<Thing[]>} */

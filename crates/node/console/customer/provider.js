@@ -205,10 +205,11 @@ export const OPERATORS_FORMS = {
       ],
     ],
     more: [["domain", "Instead of a number, match this domain", text("text")]],
-    summary: ({ fields, hiddenBy }) => [
+    summary: ({ fields, hiddenBy, followed }) => [
       `→ ${wordedHops(fields.next_hop)}`,
       "table" in fields && `The table ${fields.table} chooses the trunks`,
       "ask" in fields && `The service ${fields.ask} chooses the trunks`,
+      followed === true && "It follows your route. A change here ends that for all its routes.",
       hiddenBy && badge("warning", `Never used: ${hiddenBy.split("/").at(-1)} takes its calls`),
     ],
   },

@@ -12,6 +12,7 @@ import { CUSTOMER_NAME, CUSTOMER_NUMBERS, CUSTOMER_SHARES, wordedHops } from "./
 import { batch, commit } from "./saving.js";
 
 const ROWS_MAX = 100;
+const NO_ROUTE_SIGN = /it has no route/;
 const NO_ROUTE =
   "No trunk is open to all customers, so this one cannot call out, not even in an " +
   "emergency. Share a trunk first, or add a trunk and a route for it afterwards.";
@@ -40,20 +41,28 @@ function wordedPlan({ routes = [], next_hop }) {
 function offer(office, proposal, warnings, firstStep) {
   const tenant = { ...proposal, kind: "tenant", name: office.domain };
   const shares = questionnaire(office, tenant, CUSTOMER_SHARES);
+  // The proposal has a copy of the routes only while a host runs release 0.5.
   const plan = proposal.fields.b2bua;
+  const follows = proposal.fields.follows_routes && !warnings.some((it) => NO_ROUTE_SIGN.test(it));
+  const routes = follows
+    ? "Send calls by your routes, also after they change"
+    : plan && wordedPlan(plan);
   const wantsRoute = h("input", { type: "checkbox", checked: true });
   // A token is an object, and a process that puts new tenants into its file has none.
   const hasObjects = proposal.source !== "file";
   const wantsLogin = h("input", { type: "checkbox", checked: hasObjects });
   const content = [
-    ...(plan ? [ticked(wordedPlan(plan), wantsRoute)] : problems([NO_ROUTE])),
+    ...(routes ? [ticked(String(routes), wantsRoute)] : problems([NO_ROUTE])),
     ...problems(warnings.filter((warning) => warning.includes("not shared"))),
     ...shares.inputs,
     hasObjects && ticked("Make a login for the customer", wantsLogin),
   ];
   confirm(`Proposed for ${office.domain}`, content, "Add the customer", async () => {
     const fields = { ...proposal.fields, ...shares.read() };
-    if (!wantsRoute.checked) fields.b2bua = undefined;
+    if (!wantsRoute.checked) {
+      fields.b2bua = undefined;
+      fields.follows_routes &&= false;
+    }
     const edits = [creation(office, fields)];
     if (wantsLogin.checked)
       edits.push({ verb: "put", path: `${office.domain}/tokens/admin`, fields: {} });

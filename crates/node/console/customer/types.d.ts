@@ -16,6 +16,8 @@ export interface Thing {
   secrets?: string[];
   /** The path of an earlier route that takes all calls of this one. */
   hiddenBy?: string | null;
+  /** Whether this is a route of the operator that the tenant follows. */
+  followed?: boolean | undefined;
   /** Where all calls of a user go, as `/v1/users` says it. */
   forward_all?: string | null | undefined;
 }

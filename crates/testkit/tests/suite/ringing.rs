@@ -11,7 +11,7 @@ fn office(users: Value, mut settings: Value) -> Kit {
     (settings["domains"], settings["ring_s"]) = (json!(["example.com"]), json!(20));
     Kit::new().with::<Ring>(settings).kills_max(12).service(USERS, move |asked| {
         let uri = asked.body["user"].as_str().expect("a user is asked for");
-        let name = uri.trim_start_matches("sip:").split('@').next().unwrap();
+        let name = uri.trim_start_matches("sip:").split('@').next().unwrap_or_default();
         let mut entry = users[name].clone();
         entry["known"] = json!(!entry.is_null());
         entry

@@ -88,6 +88,38 @@ impl How {
         self.target.print(&request.post(&self.target, false)?, outcome)
     }
 
+    /// Shows what several batches would change, and makes them in turn if the operator agrees.
+    pub(super) fn send_all(
+        &self,
+        batches: Vec<Vec<ObjectEdit>>,
+        is_confirmed: bool,
+    ) -> Result<String, ClientError> {
+        let requests: Vec<_> = batches.into_iter().map(|it| Request::batch(it, false)).collect();
+        let post_all = |dry_run: bool| -> Result<ObjectsChanged, ClientError> {
+            let mut all = ObjectsChanged { dry_run, ..ObjectsChanged::default() };
+            for request in &requests {
+                let changed = request.post(&self.target, dry_run)?;
+                all.objects.extend(changed.objects);
+                all.removed.extend(changed.removed);
+                all.changes.extend(changed.changes);
+                all.warnings.extend(changed.warnings);
+                all.replicated = changed.replicated;
+            }
+            Ok(all)
+        };
+        let trial = post_all(true)?;
+        if self.dry_run || trial.changes.is_empty() {
+            return self.target.print(&trial, outcome);
+        }
+        if !is_confirmed {
+            for change in &trial.changes {
+                eprint!("{}{}", headline(change, true), changed_fields(change));
+            }
+            crate::command::undo::ask().map_err(ClientError::Declined)?;
+        }
+        self.target.print(&post_all(false)?, outcome)
+    }
+
     fn make(&self, edit: ObjectEdit, generates: bool) -> Result<ObjectsChanged, ClientError> {
         Request::batch(vec![edit], generates).post(&self.target, self.dry_run)
     }

@@ -22,7 +22,7 @@ const TENANTS: Help = Help {
     name: ("DOMAIN", "The customer's SIP domain, which needs no DNS records"),
     list: ("Lists the tenants", &["", "--json"]),
     add: (
-        "Adds a tenant with a copy of your shared routes, caps on minutes and storage, and a login",
+        "Adds a tenant that follows your routes, with caps on minutes and storage, and a login",
         &["acme.example display_name=Acme numbers=+49305550 number=+493055500"],
     ),
     set: (
@@ -89,10 +89,10 @@ const ROUTES: Help = Help {
     name: ("MATCH", "`default`, a prefix such as +49, a domain, or the route's name"),
     list: ("Lists the routes in the order in which calls try them", &["", "--tenant acme.example"]),
     add: (
-        "Adds a route. Each tenant has its own routes",
+        "Adds a route. Tenants follow yours, unless they have their own",
         &["default next_hop=carrier,spare", "+44 next_hop=spare --tenant acme.example"],
     ),
-    set: ("Changes a route. Each tenant has its own routes", &["default next_hop=spare,carrier"]),
+    set: ("Changes a route", &["default next_hop=spare,carrier"]),
     remove: ("Removes a route", &["+44 --tenant acme.example"]),
     fields: &[
         ("next_hop", "the trunks that are tried in turn"),
@@ -132,7 +132,8 @@ impl Noun {
             "list" => (help.list, String::new()),
             "add" => (help.add, help.common_fields()),
             "set" => (help.set, help.common_fields()),
-            _ => (help.remove, String::new()),
+            "remove" => (help.remove, String::new()),
+            _ => return verb,
         };
         text += "Examples:";
         for arguments in examples {

@@ -38,7 +38,7 @@ fn columns(noun: Noun) -> &'static str {
         Noun::Trunk => {
             "tenant domain transport registers_as blocks user register format shared in_file"
         }
-        Noun::Route => "tenant next_hop table ask host name hidden_by in_file",
+        Noun::Route => "tenant next_hop table ask host name hidden_by followed in_file",
         Noun::Token => "tenant role",
     }
 }
@@ -97,13 +97,16 @@ fn row(noun: Noun, object: &OfficeObject) -> Value {
     row
 }
 
-fn row_of_route(RouteInForce { route, hidden_by }: &RouteInForce) -> Value {
+fn row_of_route(RouteInForce { route, hidden_by, followed }: &RouteInForce) -> Value {
     let mut row = row(Noun::Route, route);
     let condition = routes::condition(&route.fields);
     if condition != name_of(&route.path) {
         row["name"] = name_of(&route.path).into();
     }
     row["route"] = condition.into();
+    if *followed {
+        row["followed"] = true.into();
+    }
     if let Some(earlier) = hidden_by {
         row["hidden_by"] = name_of(earlier).into();
     }

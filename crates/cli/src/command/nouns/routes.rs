@@ -1,13 +1,15 @@
 //! Names a route by what it matches: `default`, a prefix such as `+49`, or a domain.
 
-use admin_api::{DialPlanReply, ObjectsPage, OfficeObject, RouteInForce};
+use admin_api::{DialPlanReply, OfficeObject, RouteInForce};
 
 use super::name_of;
-use crate::command::objects::escaped;
+use crate::command::objects::{escaped, kinds, of_kind};
 use crate::entries::Fields;
 use crate::{Client, ClientError};
 
 const DEFAULT: &str = "default";
+/// The field of a tenant that has its own table of routes.
+pub(super) const TABLE: &str = "b2bua";
 
 /// The routes of an office, in the order in which calls try them.
 pub(super) fn of(client: &Client, office: &str) -> Result<Vec<RouteInForce>, ClientError> {
@@ -15,12 +17,16 @@ pub(super) fn of(client: &Client, office: &str) -> Result<Vec<RouteInForce>, Cli
     Ok(reply.in_force)
 }
 
-/// The line that follows a change of the operator's routes, of which tenants have only copies.
-pub(super) fn note_on_tenants(client: &Client) -> &'static str {
-    match client.get::<ObjectsPage>("/v1/tenants?limit=1") {
-        Ok(page) if page.objects.is_empty() => "",
-        // The change is made, so a failure here must not look like its own.
-        Ok(_) | Err(_) => "Tenants keep their own routes: change those with --tenant.\n",
+/// The line after a change of the operator's routes, which names the tenants that miss it.
+pub(super) fn note_on_tenants(client: &Client) -> String {
+    // The change is made, so a failure here must not look like its own.
+    let tenants = of_kind(client, kinds::TENANTS).unwrap_or_default();
+    match tenants.iter().filter(|tenant| tenant.fields.contains_key(TABLE)).count() {
+        0 => String::new(),
+        count => format!(
+            "Tenants that keep their own routes: {count}. Change those with --tenant, or see \
+             `rehome routes follow`.\n"
+        ),
     }
 }
 

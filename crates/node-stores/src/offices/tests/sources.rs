@@ -91,26 +91,6 @@ fn a_default_route_can_be_an_object_and_a_hidden_route_is_told_of() {
 }
 
 #[test]
-fn a_new_tenant_is_proposed_only_the_shared_trunks_of_the_operators_routes() {
-    let mut host = Host::with_customer("proposal");
-    let proposed = |host: &Host| {
-        let mut fields = office::Fields::new();
-        let warnings = host.offices.catalog.propose(&mut fields);
-        json!([fields["b2bua"]["next_hop"], fields["b2bua"]["routes"], warnings])
-    };
-    assert_eq!(proposed(&host), json!([["carrier", "second"], null, []]));
-    let mobile = json!({ "user_prefix": "017", "next_hop": "carrier" });
-    host.make(json!({
-        "-/trunks/own": { "domain": "private.test" },
-        "-/routes/default": { "next_hop": ["own", "second"] },
-        "-/routes/abroad": { "user_prefix": "+1", "next_hop": "own" },
-        "-/routes/mobile": mobile,
-    }));
-    let warning = "the tenant does not get the trunk own, which is not shared";
-    assert_eq!(proposed(&host), json!([["second"], [mobile], [warning]]));
-}
-
-#[test]
 fn a_file_locks_no_user_out_and_a_user_who_is_out_blocks_no_file() {
     let mut host = Host::new("file-users");
     host.make(json!({ "filed.test/users/11": { "numbers": ["+494011"] } }));

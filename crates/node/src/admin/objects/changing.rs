@@ -29,7 +29,7 @@ pub(super) struct How {
     pub(super) adopt: bool,
     /// Each entry is changed where it is kept. A tenant's token changes only objects.
     pub(super) in_place: bool,
-    /// A new tenant gets the routes and bounds that it lacks.
+    /// A new tenant gets the bounds that it lacks.
     pub(super) propose: bool,
     /// Each edited token gets a new secret.
     pub(super) generate: bool,
@@ -184,15 +184,13 @@ fn carry_out(
     scope: &Scope,
 ) -> Result<Outcome, Refused> {
     order.author.at_ms = node_base::clock::wall_time().0;
-    let mut of_proposals = Vec::new();
+    let mut warnings = Vec::new();
     for Edit { address, verb, .. } in &mut order.edits {
         *address = offices.canonical(address.clone());
-        if how.propose
-            && address.kind == Kind::Tenant
-            && !offices.has(&address.tenant)
+        if address.kind == Kind::Tenant
             && let Verb::Put(fields) = verb
         {
-            of_proposals.extend(offices.catalog.propose(fields));
+            warnings.extend(offices.complete_tenant(&address.tenant, fields, how.propose));
         }
     }
     let tokens = if how.generate { generate_tokens(&mut order)? } else { BTreeMap::new() };
@@ -203,6 +201,7 @@ fn carry_out(
         if !placed.of_file.is_empty() {
             return Ok(Outcome::ForFile(order));
         }
+        warnings.extend(placed.warnings());
         order.edits = placed.of_objects;
         of_rows = placed.steps;
     }
@@ -215,7 +214,7 @@ fn carry_out(
     changed.steps.append(&mut of_rows);
     let mut reply = reply::of(&order, &changed.steps, Source::Directory, scope);
     reply.warnings.extend(changed.warnings.iter().map(ToString::to_string));
-    reply.warnings.append(&mut of_proposals);
+    reply.warnings.append(&mut warnings);
     reply.tokens = tokens;
     if !order.is_dry_run {
         let edits = order.edits.len();

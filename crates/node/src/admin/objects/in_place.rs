@@ -30,6 +30,7 @@ impl Objects {
         let keeper = self.keeper.clone();
         let changed = self.file.in_turn(move |writer| -> Result<_, Refused> {
             let mut steps = Vec::new();
+            let mut warnings = Vec::new();
             let change = writer.write(&order.author.by, order.is_dry_run, |file| {
                 // The file may be newer than the one by which the order was sent here.
                 let placed = placed(&keeper.lock().offices.catalog, &file.entries, &order)?;
@@ -37,11 +38,13 @@ impl Objects {
                     let error = "the file has changed meanwhile: try again";
                     return Err(Refused::from(Refusal::conflict(error.into())));
                 }
+                warnings = placed.warnings();
                 steps = placed.steps;
                 Ok(placed.of_file)
             })?;
             let reply = reply::of(&order, &steps, Source::File, &Scope::All);
-            Ok(ObjectsChanged { warnings: change.warnings, ..reply })
+            warnings.extend(change.warnings);
+            Ok(ObjectsChanged { warnings, ..reply })
         });
         self.once_stored(changed.await??).await
     }

@@ -64,7 +64,7 @@ fn trunks_and_routes_are_changed_where_they_are_kept() {
     prints(
         &all,
         "routes add +44 next_hop=spare",
-        &["user_prefix: +44", "Tenants keep their own routes"],
+        &["user_prefix: +44", "Tenants that keep their own routes: 2."],
     );
     all.make("put -/routes/mob user_prefix=+4917 next_hop=spare");
     refuses(&all, "routes add +4917 next_hop=shared", "exists already");
@@ -77,6 +77,38 @@ fn trunks_and_routes_are_changed_where_they_are_kept() {
 
     prints(&all, "adopt", &["trunk shared was added"]);
     assert!(!run(&all, "trunks list").succeeded().contains("in_file"));
+}
+
+#[test]
+fn tenants_follow_a_change_of_carrier_and_one_command_replaces_their_copies() {
+    let all = Provider::start("nouns_following", true);
+    let goes_by = |tenant: &str, trunk: &str| {
+        let explain = format!("explain -c site.toml --from 11@{tenant} 0405551234");
+        prints(&all, &explain, &[&format!("route leads to {trunk}.")]);
+    };
+    prints(&all, "routes add default next_hop=shared", &["was added"]);
+    for tenant in ["c.test numbers=+49711333", "d.test numbers=+49711444"] {
+        prints(&all, &format!("tenants add {tenant}"), &["follows_routes: yes"]);
+    }
+    for user in ["11@c.test", "11@d.test"] {
+        prints(&all, &format!("users add {user} --generate"), &[user]);
+    }
+    prints(&all, "trunks add spare domain=127.0.44.20 shared=true watch_s=0", &["was added"]);
+    let own = "routes set default relay=never --tenant d.test";
+    assert_has(&run(&all, own).printed(), &["d.test has routes of its own from now on"]);
+
+    prints(&all, "routes set default next_hop=spare", &["keep their own routes: 3."]);
+    prints(&all, "routes list --tenant c.test", &["followed default c.test spare yes"]);
+    goes_by("c.test", "spare");
+    goes_by("d.test", "shared");
+
+    // The tenants A and B have carriers of their own, which `--all` leaves to them.
+    refuses(&all, "routes follow --all", "--yes");
+    let followed = answer(&all, "routes follow --all --yes");
+    assert_eq!(followed["changes"].as_array().map(Vec::len), Some(1), "{followed}");
+    goes_by("d.test", "spare");
+    prints(&all, "routes follow --tenant b.test --yes", &["tenant b.test was changed in the file"]);
+    prints(&all, "routes list --tenant b.test", &["default b.test spare yes"]);
 }
 
 #[test]
@@ -106,7 +138,7 @@ fn a_new_tenant_has_routes_bounds_and_a_login_that_can_be_revoked() {
 
     prints(&all, "tenants set c.test suspended=true", &["changed suspended: (none) -> yes"]);
     let put = "objects put c.test numbers=+49711333 number=+497113330 --dry-run";
-    prints(&all, put, &["suspended: yes -> (removed)", "b2bua.next_hop: shared -> (removed)"]);
+    prints(&all, put, &["suspended: yes -> (removed)", r#""follows_routes":true"#]);
     let unconfirmed = run(&all, "tenants remove c.test");
     assert_eq!(unconfirmed.status.code(), Some(1));
     assert_has(&unconfirmed.err, &["No answered trunk leg of c.test is stored", "Add --yes"]);
