@@ -113,6 +113,7 @@ impl Line {
             }
             _ => {}
         }
+        let agent = agent.map(|written| name_of(&written).to_owned());
         if has_left {
             let until = now + 1_000 * u64::from(wrap_up_s);
             return self.resting.extend(agent.map(|agent| (agent, until)));
@@ -127,9 +128,10 @@ impl Line {
         }
     }
 
+    /// The names of the agents who talk or wrap up.
     fn busy(&self) -> BTreeSet<String> {
         let talking = self.callers.iter().filter_map(|Entry(.., agent)| agent.as_ref());
-        talking.chain(self.resting.keys()).cloned().collect()
+        talking.chain(self.resting.keys()).map(|agent| name_of(agent).to_owned()).collect()
     }
 
     /// Gives each free agent to the first caller who has room for one.
@@ -142,13 +144,13 @@ impl Line {
             if !waiting.iter().any(|(id, _)| agent.rings_for(id)) {
                 agent.rings = None;
             }
-            if waiting.is_empty() || busy.contains(&agent.name) {
+            if waiting.is_empty() || busy.contains(name_of(&agent.name)) {
                 agent.missed_ms = None;
             }
         }
         for (id, since_ms) in waiting {
             let chosen = team.next(&id, since_ms, |agent| {
-                !busy.contains(&agent.name)
+                !busy.contains(name_of(&agent.name))
                     && agent.missed_ms.is_none_or(|at| at + AFTER_MISS_MS <= now)
             });
             if chosen.is_empty() {
@@ -174,6 +176,11 @@ impl Line {
     }
 }
 
+/// `11` and `user:11` are one agent, and an edit of the queue can turn the first into the second.
+fn name_of(agent: &str) -> &str {
+    agent.strip_prefix("user:").unwrap_or(agent)
+}
+
 /// Compares who was given to a caller with who rings for it.
 fn note_ringing(team: &mut Team, id: &str, roster: Roster, now: u64) {
     let mut missed = Vec::new();
@@ -194,5 +201,19 @@ fn note_ringing(team: &mut Team, id: &str, roster: Roster, now: u64) {
     }
     for agent in roster.ringing {
         team.note_ringing(&agent, id, roster.offer_ms.unwrap_or(now));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_agent_is_busy_under_one_name_however_its_queue_has_written_it() {
+        let callers =
+            json!([["a", 0, 0, 0, "11"], ["b", 0, 0, 0, "user:12"], ["c", 0, 0, 0, null]]);
+        let state = json!({ "callers": callers, "resting": { "user:13": 1 } });
+        let busy = Line::deserialize(state).unwrap().busy();
+        assert_eq!(busy, BTreeSet::from(["11", "12", "13"].map(String::from)));
     }
 }
