@@ -30,8 +30,9 @@ use crate::{About as _, Outcome, identity, now_s, within};
 pub(crate) const NAME: &str = "rehome-drill";
 /// What has just started gets so long to be found in order.
 const PATIENCE_S: u64 = 8;
-/// A balancer finds a site healthy when all have heard it for 30 s.
-const RECOVERY_S: u64 = 30 + PATIENCE_S;
+/// A balancer finds a site healthy when all have heard it for 30 s. Each late ping starts that time
+/// again, and a drill allows for two of them.
+const RECOVERY_S: u64 = 3 * 30 + PATIENCE_S;
 const UNREACHED: &str = "it is not reached";
 /// The check of a host waits so long for the exchange of the directories. That is longer than the
 /// timeouts of a [`Link`], so a silent host is still reported as not reached.

@@ -254,8 +254,11 @@ fn a_call_is_lost_on_purpose_only_where_the_configuration_says_so() {
     let order = serde_json::json!({});
     let refused = first.client().post::<OrderReply>("/v1/test/forget", &order);
     assert!(matches!(refused, Err(cli::ClientError::Refused { status: 403, .. })), "{refused:?}");
-    second.client().post::<OrderReply>("/v1/test/forget", &order).unwrap();
-    status_until(&second, |status| status.calls_dormant.values().sum::<u64>() == 0);
+    // A later state of the call may still be on its way, and would bring the copy back.
+    status_until(&second, |status| {
+        second.client().post::<OrderReply>("/v1/test/forget", &order).unwrap();
+        status.calls_dormant.values().sum::<u64>() == 0
+    });
 }
 
 fn route(balancer: &Node, serves: &[(u16, u16)], weights: &[(u16, u32)]) {
