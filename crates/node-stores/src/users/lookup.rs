@@ -11,13 +11,13 @@ use super::Manager;
 use super::judging::{extensions_of, listed};
 use super::replicated::Wanted;
 
-/// So many users are read one by one. After that, reading their whole domain is cheaper.
-const SINGLE_READS_MAX: usize = 4;
+/// So many users are searched one by one. After that, reading their whole domain is cheaper.
+const SEARCHES_MAX: usize = 8;
 
 /// The stored users of all sources, together with those that a change is about to add.
 pub(crate) struct Lookup<'a> {
     manager: &'a mut Manager,
-    single_reads: usize,
+    searches: usize,
     /// The domains that have been read whole.
     listed: BTreeSet<String>,
     /// The `dial` of each user who is known so far, by the user's address.
@@ -31,7 +31,7 @@ impl<'a> Lookup<'a> {
     pub(crate) fn new(manager: &'a mut Manager) -> Self {
         Self {
             manager,
-            single_reads: 0,
+            searches: 0,
             listed: BTreeSet::new(),
             dials: BTreeMap::new(),
             extensions: BTreeSet::new(),
@@ -72,13 +72,8 @@ impl<'a> Lookup<'a> {
     /// Whether a user has exactly this name.
     pub(super) fn has_name(&mut self, name: &str, domain: &str) -> bool {
         let address = account::address(name, domain);
-        if !self.dials.contains_key(&address) && !self.listed.contains(domain) {
-            self.single_reads += 1;
-            if self.single_reads <= SINGLE_READS_MAX {
-                self.read(Wanted::At(&address), domain);
-            } else {
-                self.read_domain(domain);
-            }
+        if !self.dials.contains_key(&address) {
+            self.search(Wanted::At(&address), domain);
         }
         self.dials.contains_key(&address)
     }
@@ -90,7 +85,9 @@ impl<'a> Lookup<'a> {
         }
         let key = self.key(extension, domain);
         if !self.extensions.contains(&key) {
-            self.read_domain(domain);
+            let number = Number::typed(extension, self.manager.domains.plan(domain));
+            let alias = number.as_ref().map_or(extension, Number::significant);
+            self.search(Wanted::WithAlias { domain, alias }, domain);
         }
         self.extensions.contains(&key)
     }
@@ -108,8 +105,16 @@ impl<'a> Lookup<'a> {
         }
     }
 
-    fn read_domain(&mut self, domain: &str) {
-        if self.listed.insert(domain.into()) {
+    /// Reads the wanted users, or their whole domain once there have been several searches.
+    fn search(&mut self, wanted: Wanted<'_>, domain: &str) {
+        if self.listed.contains(domain) {
+            return;
+        }
+        self.searches += 1;
+        if self.searches <= SEARCHES_MAX {
+            self.read(wanted, domain);
+        } else {
+            self.listed.insert(domain.into());
             self.read(Wanted::OfDomain(domain), domain);
         }
     }

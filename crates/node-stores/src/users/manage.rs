@@ -358,9 +358,9 @@ impl Manager {
         }
         for file in self.section.files().filter(|file| !file.is_absent()) {
             let accounts = match wanted {
-                Wanted::OfDomain(domain) | Wanted::Forwarding(domain) => {
-                    by_domain::read(&file, domain, &self.domains)
-                }
+                Wanted::OfDomain(domain)
+                | Wanted::Forwarding(domain)
+                | Wanted::WithAlias { domain, .. } => by_domain::read(&file, domain, &self.domains),
                 Wanted::At(user) => {
                     by_domain::read(&file, &office::Address::of_user(user).tenant, &self.domains)
                 }

@@ -17,6 +17,7 @@ use super::Manager;
 use super::aftermath::office_of;
 use super::judging::{extensions_of, lost_extensions};
 use super::leaving::Leaving;
+use super::lookup::Lookup;
 use super::replicated::Wanted;
 
 /// The warnings of `/v1/users` have to fit into a header.
@@ -147,6 +148,9 @@ fn of_office(
     leaving: &Leaving,
 ) -> Result<Vec<Mistake>, String> {
     let mut suspects: Vec<_> = steps.iter().flat_map(|step| new_mentions(step)).collect();
+    if steps.iter().all(|step| lost_extensions(step).is_empty()) {
+        drop_found_users(users, steps, &mut suspects);
+    }
     suspects.extend(mentions_of_lost(users, office, steps)?);
     for mention in &mut suspects {
         if let Some(typed) = leaving.meaning(&mention.object, &mention.text) {
@@ -179,6 +183,21 @@ fn of_office(
         ));
     }
     Ok(warnings)
+}
+
+/// Drops the destinations whose user a search finds, which is cheaper than reading all users.
+fn drop_found_users(users: &mut Manager, steps: &[&Step], suspects: &mut Vec<Mention>) {
+    let first_domain = users.domains.first().cloned().unwrap_or_default();
+    let mut lookup = Lookup::new(users);
+    for step in steps {
+        lookup.add_steps(std::slice::from_ref(step));
+    }
+    suspects.retain(|mention| {
+        let tenant = &mention.object.tenant;
+        let domain = if tenant == OPERATOR { &first_domain } else { tenant };
+        let Some(name) = mention.user() else { return true };
+        !lookup.has_extension(name, &domain.to_ascii_lowercase())
+    });
 }
 
 fn domains_of(users: &Manager, office: &str) -> Vec<String> {

@@ -38,13 +38,20 @@ pub(super) enum Wanted<'a> {
     OfDomain(&'a str),
     /// The users of a domain whose calls are forwarded.
     Forwarding(&'a str),
+    /// The users of a domain who may have this number or login name.
+    WithAlias {
+        domain: &'a str,
+        alias: &'a str,
+    },
     At(&'a str),
 }
 
 pub(super) fn read(store: &Store, wanted: Wanted<'_>, domains: &Domains) -> Result<Rows, String> {
     let entries = store.read(|log| match wanted {
         Wanted::All => log.under(USER),
-        Wanted::OfDomain(domain) | Wanted::Forwarding(domain) => log.users_of(domain),
+        Wanted::OfDomain(domain)
+        | Wanted::Forwarding(domain)
+        | Wanted::WithAlias { domain, .. } => log.users_of(domain),
         Wanted::At(address) => Ok(Vec::from_iter(log.get(&format!("{USER}{address}"))?)),
     })?;
     let mut rows = Rows::default();
@@ -53,9 +60,21 @@ pub(super) fn read(store: &Store, wanted: Wanted<'_>, domains: &Domains) -> Resu
         if matches!(wanted, Wanted::Forwarding(_)) && !row.contains("\"forward\"") {
             continue;
         }
+        if let Wanted::WithAlias { alias, .. } = wanted
+            && !may_contain(&row, alias)
+        {
+            continue;
+        }
         rows.push(fields(&row), domains);
     }
     Ok(rows)
+}
+
+/// Whether a row can have an alias in any spelling. A number may be stored with separators, or in
+/// digits that are not ASCII.
+fn may_contain(row: &str, alias: &str) -> bool {
+    let bare = |text: &str| text.replace(|letter: char| !letter.is_ascii_alphanumeric(), "");
+    !row.is_ascii() || bare(row).contains(&bare(alias))
 }
 
 /// Keeps an engine's copy of these users fresh. A thread calls it, and so does whoever must know
@@ -201,6 +220,14 @@ mod tests {
     use super::*;
     use crate::users::change::{Change, Verb};
     use crate::users::writing::to_directory;
+
+    #[test]
+    fn a_row_is_skipped_only_if_no_spelling_in_it_can_be_the_alias() {
+        assert!(may_contain(r#"{"numbers":["1 23"]}"#, "123"));
+        assert!(may_contain(r#"{"numbers":["１２３"]}"#, "123"));
+        assert!(may_contain(r#"{"login":"a.b"}"#, "a.b"));
+        assert!(!may_contain(r#"{"numbers":["124"]}"#, "123"));
+    }
 
     #[test]
     fn a_later_edit_behind_a_cut_undoes_neither_a_new_password_nor_a_removal() {
