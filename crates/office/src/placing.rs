@@ -15,7 +15,7 @@ use crate::{
 /// Edits at their places. A file and a ledger cannot change as one, so only one of them does.
 #[derive(Debug, Default)]
 pub struct Placed {
-    /// The edits for [`change`](crate::change).
+    /// The edits for [`change`](crate::change()).
     pub of_objects: Vec<Edit>,
     /// The edits of the file. A trunk's may have the key `password`, which belongs into a file.
     pub of_file: Vec<file::Edit>,
