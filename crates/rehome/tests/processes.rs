@@ -254,9 +254,10 @@ fn a_call_is_lost_on_purpose_only_where_the_configuration_says_so() {
     let order = serde_json::json!({});
     let refused = first.client().post::<OrderReply>("/v1/test/forget", &order);
     assert!(matches!(refused, Err(cli::ClientError::Refused { status: 403, .. })), "{refused:?}");
-    // A later state of the call may still be on its way, and would bring the copy back.
+    second.client().post::<OrderReply>("/v1/test/forget", &order).unwrap();
     status_until(&second, |status| {
-        second.client().post::<OrderReply>("/v1/test/forget", &order).unwrap();
+        // A later state of the call may bring the copy back. Without a copy, this gets 404.
+        drop(second.client().post::<OrderReply>("/v1/test/forget", &order));
         status.calls_dormant.values().sum::<u64>() == 0
     });
 }
