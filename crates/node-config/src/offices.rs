@@ -54,7 +54,7 @@ pub struct Catalog {
     trunks: HashMap<String, Trunks>,
     /// The same trunks by their names.
     trunks_by_name: BTreeMap<String, Arc<Trunk>>,
-    /// What the tenants that follow the operator's routes get.
+    /// The operator's routes and shared trunks, from which following tenants get their routes.
     offer: Arc<Offer>,
     mentions: Mentions,
     forwards: Forwards,

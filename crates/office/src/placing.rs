@@ -54,7 +54,7 @@ pub fn place<'a>(
 }
 
 impl Placed {
-    /// What the writer should know beyond the edits.
+    /// Returns a warning for each tenant that stops following the operator's routes by these edits.
     #[must_use]
     pub fn warnings(&self) -> Vec<String> {
         let warning = |tenant| {

@@ -16,7 +16,7 @@ use crate::{Address, Fields, Kind, Ledger, Object, switch};
 pub const FORWARD: &str = "forward";
 /// The fields that list the members of a group and the agents of a queue.
 pub const MEMBERS: [&str; 2] = ["members", "agents"];
-/// These words stand where a destination does, and name nobody.
+/// These destinations are keywords, so they are never looked up as the name of a user.
 const KEYWORDS: [&str; 3] = [VOICEMAIL, "hang_up", "refuse"];
 
 /// The typed form of plain destinations, by their texts as they are written.

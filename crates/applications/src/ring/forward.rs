@@ -28,7 +28,7 @@ impl Ring {
     /// Checks that the forward of a user with this `dial` reaches a URI that is no user's.
     ///
     /// # Errors
-    /// With the reason for which a call would go on to the next target.
+    /// Fails if a call would skip this target, and says why.
     pub fn check_forward(&self, dial: &[String], uri: &str) -> Result<(), Unreached> {
         let is_at_pbx = Address::of(uri).is_some_and(|it| self.pbx_with(&it.name).is_some());
         if is_voicemail(uri) || self.object_at(uri).is_some() || is_at_pbx {

@@ -100,7 +100,7 @@ impl UsersAtServer {
     /// The destinations that lead to a user. A server of release 0.5 lists none.
     ///
     /// # Errors
-    /// As [`Client::get`].
+    /// Fails if the server cannot be reached, or refuses the token.
     pub fn references(&self, user: &str) -> Result<Vec<UserReference>, ClientError> {
         let found =
             self.0.get_if_found::<UserReferences>(&format!("{}/references", route(user)))?;

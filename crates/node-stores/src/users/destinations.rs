@@ -17,7 +17,7 @@ use super::change::Change;
 use super::judging::listed;
 use super::lookup::Lookup;
 
-/// What becomes of the destinations of one step.
+/// The result of typing and checking the destinations of one edited object.
 #[derive(Default)]
 pub(crate) struct Outcome {
     pub(crate) meanings: Meanings,

@@ -51,9 +51,10 @@ impl<'a> Lookup<'a> {
     /// Counts the users that these steps add or change, as they will be.
     pub(crate) fn add_steps(&mut self, steps: &[Step]) {
         for Step { address, after, .. } in steps {
-            let Some(user) = after.as_ref().filter(|_| address.kind == Kind::User) else {
+            if address.kind != Kind::User {
                 continue;
-            };
+            }
+            let Some(user) = after else { continue };
             let dial = listed(user, "dial").map(Into::into).collect();
             self.dials.insert(account::address(&address.name, &address.tenant), dial);
             for extension in extensions_of(address, Some(user)) {
@@ -92,7 +93,7 @@ impl<'a> Lookup<'a> {
         self.extensions.contains(&key)
     }
 
-    /// What a user may dial beside `home_prefixes`.
+    /// Returns the `dial` list of a user, which is empty if there is no such user.
     pub(super) fn dial_of(&mut self, name: &str, domain: &str) -> Vec<String> {
         self.has_name(name, domain);
         self.dials.get(&account::address(name, domain)).cloned().unwrap_or_default()

@@ -570,7 +570,7 @@ impl Manager {
         self.tell_other_sites(&[self.change_of(Verb::Remove, user)]).map(|()| written)
     }
 
-    /// The destinations that lead to a user, and would lead to nobody after its removal.
+    /// Lists the destinations that lead to a user.
     pub fn references(&mut self, user: &str) -> Result<Vec<UserReference>, String> {
         let steps = self.steps_of(&[self.change_of(Verb::Remove, user)])?;
         missing::references(self, &steps[0])

@@ -18,7 +18,7 @@ const PUBLIC_DIGITS: std::ops::RangeInclusive<usize> = 7..=15;
 pub struct Obstacle {
     /// The reason, as the end of a sentence about the destination.
     pub why: &'static str,
-    /// What the writer can do.
+    /// The advice that the refusal gives to whoever wrote the destination.
     pub remedy: &'static str,
 }
 
@@ -46,7 +46,8 @@ const TOO_LONG: Obstacle = Obstacle { why: "it has too many digits", remedy: "ch
 const OWN_USER: Obstacle =
     Obstacle { why: "that is the user itself", remedy: "choose another destination" };
 
-/// What the calls of one office can reach. Users are looked up by the caller.
+/// Checks destinations against the objects and dialling rules of one office. It holds no users, so
+/// its methods take a function that looks them up.
 pub struct Reach {
     ring: Ring,
     rules: ::admission::Config,
