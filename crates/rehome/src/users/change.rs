@@ -84,7 +84,7 @@ impl<'a> Change<'a> {
             Vec::new()
         });
         if !references.is_empty() {
-            eprintln!("These lead to {}, and will lead to nobody:", self.user);
+            eprintln!("These destinations lead to {}:", self.user);
             for UserReference { path, field, destination } in &references {
                 eprintln!("  {path}, {field}: {destination}");
             }

@@ -17,10 +17,12 @@ pub(super) fn of(client: &Client, office: &str) -> Result<Vec<RouteInForce>, Cli
     Ok(reply.in_force)
 }
 
-/// The line after a change of the operator's routes, which names the tenants that miss it.
+/// The line after a change of the operator's routes, which counts the tenants that miss it.
 pub(super) fn note_on_tenants(client: &Client) -> String {
     // The change is made, so a failure here must not look like its own.
-    let tenants = of_kind(client, kinds::TENANTS).unwrap_or_default();
+    let Ok(tenants) = of_kind(client, kinds::TENANTS) else {
+        return "Tenants with routes of their own keep those.\n".into();
+    };
     match tenants.iter().filter(|tenant| tenant.fields.contains_key(TABLE)).count() {
         0 => String::new(),
         count => format!(
