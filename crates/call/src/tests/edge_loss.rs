@@ -121,6 +121,26 @@ fn a_carrier_that_has_answered_through_the_lost_edge_is_not_hung_up_on() {
 }
 
 #[test]
+fn a_carrier_that_is_slow_to_confirm_its_answer_is_not_hung_up_on() {
+    let (mut world, _, reinvite) = with_lost_ring();
+    assert!(!has_bye(&world.after(secs(3))));
+    bob_responds(&mut world, 2, &answer(&reinvite, 100));
+    assert!(!has_bye(&world.after(secs(3))));
+    let sent = bob_responds(&mut world, 2, &ok(&reinvite));
+    assert_eq!(responses(&sent)[0].status, StatusCode::OK);
+    assert!(!has_bye(&world.after(secs(5))));
+}
+
+#[test]
+fn provisional_responses_do_not_put_the_second_attempt_off_for_ever() {
+    let (mut world, _, reinvite) = with_lost_ring();
+    bob_responds(&mut world, 2, &answer(&reinvite, 100));
+    assert!(!has_bye(&world.after(secs(3))));
+    bob_responds(&mut world, 2, &answer(&reinvite, 100));
+    assert!(has_bye(&world.after(secs(1))));
+}
+
+#[test]
 fn a_carrier_that_was_still_ringing_is_called_again_at_the_number() {
     let (mut world, invite, reinvite) = with_lost_ring();
     bob_responds(&mut world, 2, &answer(&reinvite, 481));

@@ -31,8 +31,12 @@ use crate::state::local::Local;
 use crate::transaction::invite_client::State;
 use crate::transaction::{Packet, ack_of_failure, cancel_of};
 
-/// For how many T1 a re-INVITE or a BYE is waited for. PJSIP answers neither after its CANCEL.
+/// For how many T1 a BYE, or the re-INVITE to a user's phone, is waited for. PJSIP answers neither
+/// after its CANCEL, and such a phone should soon ring again.
 const WAIT_T1: u32 = 2;
+/// For how many T1 the re-INVITE is waited for at a server, or after a provisional response. A
+/// server may have to ask a distant network, and the BYE that follows would end an answered call.
+const SLOW_WAIT_T1: u32 = 8;
 
 /// What the step has to send.
 pub(crate) enum Next {
@@ -72,6 +76,7 @@ impl Local {
         }
         let client_tx = &mut self.client_txs[index];
         let now = Some(env.now);
+        let had_response = client_tx.is_ringing();
         if !client_tx.is_invite() {
             let leg = client_tx.leg;
             let method = client_tx.method().clone();
@@ -106,6 +111,9 @@ impl Local {
         {
             // Our BYE has ended the dialog of this 2xx, so the caller would talk with nobody.
             return true;
+        }
+        if ring.stage == RingStage::Asking && response.status.code() < 200 && !had_response {
+            ring.until = Some(env.now + env.setting.timers.t1 * SLOW_WAIT_T1);
         }
         match ring.stage {
             _ if response.status.code() < 300 || client_tx.cancel != Cancel::No => return false,
@@ -204,7 +212,9 @@ impl Call {
         let has_offer = !kept_request(&invite.request().bytes)?.body.is_empty();
         if stage == RingStage::Cancelled && has_offer && env.setting.phones.second_flow {
             let first_invite = invite.request().bytes.clone();
-            let ring = LostRing { first_invite, ..waiting(edge, RingStage::Asking, env) };
+            let wait_t1 = if phone_of(leg, env.setting).is_some() { WAIT_T1 } else { SLOW_WAIT_T1 };
+            let until = Some(env.now + env.setting.timers.t1 * wait_t1);
+            let ring = LostRing { edge, stage: RingStage::Asking, until, first_invite };
             let launch = self.ask_whether_picked_up(index, env, effects)?;
             return Some(Next::Launch(launch, Some(ring)));
         }
