@@ -25,6 +25,9 @@ use crate::dialog::leg::{Leg, LegState};
 
 /// Ordinals that the old home may have used after the state that crossed.
 pub(crate) const ORDINAL_GAP: u16 = 256;
+/// A call may have moved between sites so often since a state that is out of date, and skipped
+/// CSeqs each time.
+pub(crate) const MOVES_ASSUMED: u32 = 4;
 
 /// Everything about a call that crosses to another site.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -12,9 +12,7 @@ use crate::io::events::{Event, OUTAGE};
 use crate::io::input_output::{Effect, Step};
 use crate::setting::Setting;
 use crate::state::call::Call;
-
-/// The call may have moved between sites so often since this state, and skipped CSeqs each time.
-const MOVES_ASSUMED: usize = 4;
+use crate::state::crossing::MOVES_ASSUMED;
 
 impl Call {
     /// The CDRs and the events of its end. The call is as it was when it was last seen to run,

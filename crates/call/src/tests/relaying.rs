@@ -75,6 +75,18 @@ fn a_bye_during_a_reinvite_ends_it_too() {
 }
 
 #[test]
+fn a_bye_that_is_out_of_order_is_sent_once_more_with_a_cseq_beyond_the_other_sites() {
+    let mut world = World::new();
+    let (answered, _) = world.answered();
+    let first = requests(&world.sends(Method::Bye, &answered)).remove(0);
+    let second = requests(&world.response(answer(&first, 500))).remove(0);
+    assert_eq!(second.method, Method::Bye);
+    let number = |bye: &Request| bye.headers.cseq().unwrap().number;
+    assert!(number(&second) > number(&first) + 2 * world.setting.cseq_gap);
+    assert_eq!(told(&world.response(answer(&second, 500))), "");
+}
+
+#[test]
 fn a_bye_before_the_ack_waits_for_it() {
     let mut world = World::new();
     let to_bob = world.calls();

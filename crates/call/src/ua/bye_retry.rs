@@ -1,7 +1,7 @@
 //! Sends a BYE again with nothing but its dialog, when it was refused or met silence.
 //! `outgoing::plain_bye` says why.
 
-use sip_message::{CSeq, HeaderName, Method, Response};
+use sip_message::{CSeq, HeaderName, Method, Response, StatusCode};
 
 use crate::io::outbox::Outbox;
 use crate::message::fields::{CSEQ_MAX, MAX_FORWARDS, kept_request};
@@ -11,6 +11,7 @@ use crate::outgoing::plain_bye::make_plain;
 use crate::setting::Env;
 use crate::state::call::Call;
 use crate::state::client_transaction::{ClientMachine, Purpose};
+use crate::state::crossing::MOVES_ASSUMED;
 use crate::stepper::Stepper;
 use crate::transaction::client::State;
 
@@ -50,7 +51,8 @@ pub(crate) fn on_silence(
     Some(())
 }
 
-/// Sends a plain BYE after the refusal of one that was not. A proxy leaves that to the phone.
+/// Sends a plain BYE after the refusal of one that was not, or of one whose CSeq may be too low.
+/// A proxy leaves that to the phone.
 pub(crate) fn on_refusal(step: &mut Stepper<'_>, index: usize, refusal: &Response) -> Option<()> {
     let client_tx = step.call.local.client_txs.get(index)?;
     if *client_tx.method() != Method::Bye
@@ -63,12 +65,19 @@ pub(crate) fn on_refusal(step: &mut Stepper<'_>, index: usize, refusal: &Respons
     // Our own credentials come back with each challenge, so they are no reason to try again.
     let has_ours = client_tx.login.as_ref().is_some_and(|login| login.rounds > 0);
     let has_fewer_hops = request.headers.max_forwards().ok().flatten() != Some(MAX_FORWARDS);
-    if !make_plain(&mut request, has_ours) && !has_fewer_hops {
+    // A site without a lease still completes a BYE, but the site that has taken the call over has
+    // skipped CSeqs. The peer then refuses ours with 500 (RFC 3261 §12.2.2). The second BYE belongs
+    // to no leg, so there is no third one.
+    let may_be_out_of_order =
+        refusal.status == StatusCode::SERVER_INTERNAL_ERROR && client_tx.leg != 0;
+    if !make_plain(&mut request, has_ours) && !has_fewer_hops && !may_be_out_of_order {
         return None;
     }
     make_plain(&mut request, false);
-    let (to, cseq) =
-        (client_tx.request().to.clone(), client_tx.cseq.saturating_add(1).min(CSEQ_MAX));
+    let moves = if may_be_out_of_order { MOVES_ASSUMED } else { 0 };
+    let skipped = step.env.setting.cseq_gap.saturating_mul(moves);
+    let cseq = client_tx.cseq.saturating_add(skipped).saturating_add(1).min(CSEQ_MAX);
+    let to = client_tx.request().to.clone();
     let branch = step.call.fresh_branch();
     request.headers.set(HeaderName::Via, step.known().via(branch));
     request.headers.set(HeaderName::MaxForwards, MAX_FORWARDS.to_string());

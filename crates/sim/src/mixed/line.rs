@@ -454,6 +454,12 @@ impl Line {
             // The repetition of a request that was lost may come behind the next request.
             Some((last, at))
                 if cseq.number < last && now < at + PATIENCE && last - cseq.number < 8 => {}
+            // A site without a lease may send a BYE. The call goes on unless a valid one follows.
+            Some((last, _))
+                if cseq.number < last && request.method == Method::Bye && self.checks_cseq =>
+            {
+                return StatusCode::SERVER_INTERNAL_ERROR;
+            }
             Some((last, at)) if cseq.number <= last && request.method != Method::Bye => {
                 self.is_overtaken = now < at + PATIENCE && self.skipped.contains(&cseq.number);
                 self.news.push(News::OutOfOrder);
