@@ -452,7 +452,9 @@ impl Balancer {
             Kind::Response | Kind::NotSip | Kind::Request { .. } => {}
         }
         let call = self.call_of(&scan, token, &bytes);
-        if self.consulted.is_muted && !observers::is_of_options(&scan) {
+        // An ACK begins nothing that the backup site would lack, and baresip sends it only once.
+        let is_ack = matches!(scan.kind, Kind::Request { method: b"ACK", .. });
+        if self.consulted.is_muted && !is_ack && !observers::is_of_options(&scan) {
             self.drops.fenced += 1;
             if bytes.starts_with(b"BYE ") {
                 self.byes.note(now, call, None);

@@ -33,7 +33,7 @@ pub(super) struct Consulted {
     own_ip: Option<IpAddr>,
     /// The site of this host.
     own_site: Option<SiteId>,
-    /// The edge has just lost both other hosts, and passes nothing but OPTIONS.
+    /// The edge has just lost both other hosts, and passes only OPTIONS and the parties' ACKs.
     pub(super) is_muted: bool,
     /// When a party last sent a request, on any transport.
     requested_at: Instant,

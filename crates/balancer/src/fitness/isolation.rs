@@ -47,7 +47,7 @@ impl Fitness {
         came_at >= Some(self.ticked_at) && !lags(arrived_at, came_at, self.times.tick / 2)
     }
 
-    /// Whether the edge is to drop all SIP but OPTIONS. A call that began here now would be lost
+    /// Whether the edge is to drop the SIP of calls. A call that began here now would be lost
     /// when the moving address leaves, whereas its retransmission reaches the other host.
     /// `requested_at` is when a party last sent this edge a request.
     pub(crate) fn is_muted(&self, requested_at: Instant) -> bool {

@@ -46,6 +46,15 @@ fn a_site_that_was_given_up_reaches_no_phone_until_it_has_merged() {
 }
 
 #[test]
+fn a_muted_edge_passes_an_ack_but_no_other_request_of_a_call() {
+    let mut world = World::new();
+    world.balancer.consulted.is_muted = true;
+    assert_eq!(world.outside(&request("INVITE", 7, None)), []);
+    assert_eq!(world.outside(&bye(SITE1)), []);
+    assert_eq!(world.outside(&bye(SITE1).replace("BYE", "ACK")), [Sent::In(SITE1, None)]);
+}
+
+#[test]
 fn the_fence_outlives_a_restart_and_reaches_a_peer() {
     let kept = taken_over().kept.expect("the takeover was written down");
     for input in [Input::SetPolicy(kept.clone()), Input::Peer(kept)] {
