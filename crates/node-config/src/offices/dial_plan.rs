@@ -127,14 +127,9 @@ impl Catalog {
         )
     }
 
-    /// Lets a tenant that is put without a word on its routes follow the operator's, if it is new
-    /// or does so already.
-    pub fn follow_by_default(&self, domain: &str, tenant: &mut Fields) {
-        let model = self.model(domain);
-        let present = model.get(Kind::Tenant, "");
-        if !tenant.contains_key(TABLE)
-            && present.is_none_or(|it| it.fields.get(FOLLOWS) == Some(&Value::Bool(true)))
-        {
+    /// Lets a new tenant follow the operator's routes, unless it has a table or declines.
+    pub fn follow_by_default(tenant: &mut Fields) {
+        if !tenant.contains_key(TABLE) {
             tenant.entry(FOLLOWS).or_insert(true.into());
         }
     }

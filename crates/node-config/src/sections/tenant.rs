@@ -71,8 +71,8 @@ pub struct Tenant {
     /// The tenant's routes, with the keys of `[b2bua]`. Emergency calls take them too. Default:
     /// yours with `follows_routes`; else only emergency calls leave, by the shared trunks.
     pub b2bua: Option<B2bua>,
-    /// Without `b2bua` and a default route, it uses your routes over the shared trunks. Commands
-    /// and the API set this for a new tenant.
+    /// Without `b2bua` and a default route, it uses your routes over the shared trunks.
+    /// `tenants add` and the API's `propose` set this.
     #[serde(default)]
     pub(crate) follows_routes: bool,
     /// `ring_s`, `last` and `push`, as in `[ring]`. Default: their defaults, and your `push`.

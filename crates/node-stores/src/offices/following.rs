@@ -3,25 +3,22 @@
 use office::dial_plan::FOLLOWS;
 use office::{Cause, Fields, Kind, Mistake, Refusal, Step};
 
-use super::Offices;
+use super::{Catalog, Offices};
 use crate::directory::Tables;
 
 impl Offices {
-    /// Completes the fields of a tenant that is put, and returns the warnings. With `proposes`, a
-    /// new tenant also gets the usual bounds.
-    pub fn complete_tenant(
-        &self,
-        domain: &str,
-        fields: &mut Fields,
-        proposes: bool,
-    ) -> Vec<String> {
-        let is_proposed = proposes && !self.has(domain);
-        let warnings = if is_proposed { self.catalog.propose(fields) } else { Vec::new() };
+    /// Gives a new tenant the usual bounds and the operator's routes, and returns the warnings.
+    /// Routes come only together with the bounds, so that no outside calls are uncapped unasked.
+    pub fn propose_tenant(&self, domain: &str, fields: &mut Fields) -> Vec<String> {
+        if self.has(domain) {
+            return Vec::new();
+        }
+        let warnings = self.catalog.propose(fields);
         // A directory that cannot be read refuses the change anyway.
         let older = self.store.iter().flat_map(|store| store.hosts_of_0_5().unwrap_or_default());
         if older.count() == 0 {
-            self.catalog.follow_by_default(domain, fields);
-        } else if is_proposed {
+            Catalog::follow_by_default(fields);
+        } else {
             self.catalog.copy_routes_for_0_5(fields);
         }
         warnings

@@ -3,10 +3,10 @@
 use super::*;
 
 impl Host {
-    /// Puts a tenant as the admin API does, and returns its stored fields and the warnings.
+    /// Puts a tenant as the admin API does with `propose`, and returns its stored fields and the warnings.
     fn put_tenant(&mut self, domain: &str, fields: Value) -> (Fields, Vec<String>) {
         let mut fields = serde_json::from_value(fields).unwrap();
-        let warnings = self.offices.complete_tenant(domain, &mut fields, true);
+        let warnings = self.offices.propose_tenant(domain, &mut fields);
         let address = Address::new(domain, Kind::Tenant, "");
         let edits = vec![Edit { address, verb: Verb::Put(fields), base: Base::Any }];
         let changed = self.offices.change(&Order { edits, ..Order::default() }, false).unwrap();
@@ -89,7 +89,7 @@ fn own_routes_come_first_and_an_own_table_or_default_route_ends_the_following() 
 }
 
 #[test]
-fn a_tenant_that_had_no_routes_gets_none_and_a_second_put_keeps_the_following() {
+fn only_a_new_tenant_gets_the_routes_and_it_gets_a_cap_with_them() {
     let mut host = Host::new("following-stored");
     host.make(json!({ "stored.test": {} }));
     host.put_tenant("stored.test", json!({ "calls_max": 9 }));
@@ -98,10 +98,9 @@ fn a_tenant_that_had_no_routes_gets_none_and_a_second_put_keeps_the_following() 
     for domain in ["stored.test", "filed.test", "declined.test", "inside.test"] {
         assert!(host.routes_of(domain).is_empty(), "{domain}");
     }
-    for _ in 0..2 {
-        host.put_tenant("new.test", json!({}));
-        assert_eq!(host.routes_of("new.test"), ["default carrier"]);
-    }
+    let (fields, _) = host.put_tenant("new.test", json!({}));
+    assert_eq!(host.routes_of("new.test"), ["default carrier"]);
+    assert_eq!(fields["outside_minutes_per_day"], 1_000);
     let own_choice = json!({ "inside.test": { "follows_routes": true } });
     assert_eq!(host.refusal(Some("inside.test"), &own_choice).0, Cause::Forbidden);
 }

@@ -187,10 +187,11 @@ fn carry_out(
     let mut warnings = Vec::new();
     for Edit { address, verb, .. } in &mut order.edits {
         *address = offices.canonical(address.clone());
-        if address.kind == Kind::Tenant
+        if how.propose
+            && address.kind == Kind::Tenant
             && let Verb::Put(fields) = verb
         {
-            warnings.extend(offices.complete_tenant(&address.tenant, fields, how.propose));
+            warnings.extend(offices.propose_tenant(&address.tenant, fields));
         }
     }
     let tokens = if how.generate { generate_tokens(&mut order)? } else { BTreeMap::new() };

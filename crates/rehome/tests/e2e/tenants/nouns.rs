@@ -138,7 +138,7 @@ fn a_new_tenant_has_routes_bounds_and_a_login_that_can_be_revoked() {
 
     prints(&all, "tenants set c.test suspended=true", &["changed suspended: (none) -> yes"]);
     let put = "objects put c.test numbers=+49711333 number=+497113330 --dry-run";
-    prints(&all, put, &["suspended: yes -> (removed)", r#""follows_routes":true"#]);
+    prints(&all, put, &["suspended: yes -> (removed)", "follows_routes: yes -> (removed)"]);
     let unconfirmed = run(&all, "tenants remove c.test");
     assert_eq!(unconfirmed.status.code(), Some(1));
     assert_has(&unconfirmed.err, &["No answered trunk leg of c.test is stored", "Add --yes"]);
