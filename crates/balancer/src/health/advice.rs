@@ -96,6 +96,10 @@ pub(super) fn of(judge: &Judge, now: Instant, site: SiteId) -> Option<Advice> {
             ),
             steps: Vec::new(),
         }),
+        Standing::Healthy if judge.report(site).is_some_and(|it| it.is_stopping) => Some(Advice {
+            what: format!("site {number} hands its calls over, because its host is being stopped"),
+            steps: Vec::new(),
+        }),
         Standing::Healthy if judge.away.contains(&site) => Some(fail_back(judge, site, served_by)),
         Standing::Healthy => None,
         Standing::Suspected | Standing::Recovering => {

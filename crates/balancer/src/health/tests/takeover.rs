@@ -262,6 +262,8 @@ fn a_site_that_is_about_to_stop_loses_its_route_without_a_fence_or_an_activation
     assert!(!world.judge.policy.has_share(S1) && !world.judge.policy.is_fenced(S1));
     assert!(!world.acts.iter().any(|act| matches!(act, Output::Activate { .. })));
     assert_eq!(world.judge.takeovers(), 0);
+    let advice = world.advice(S1).expect("the handover is explained");
+    assert!(advice.what.contains("is being stopped") && advice.steps.is_empty(), "{advice:?}");
     world.report(S1, whole());
     assert_eq!(world.judge.policy.serves(S1), S1);
 }
