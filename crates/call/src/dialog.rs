@@ -53,6 +53,8 @@ pub(crate) struct Dialog {
     /// CSeq of the peer's last REFER that got a 2xx.
     pub(crate) accepted_refer: Option<u32>,
     pub(crate) stale_target: Option<Box<StaleTarget>>,
+    /// The site that this call was taken from may have sent the peer a 2xx with another SDP.
+    pub(crate) may_have_other_answer: bool,
     pub(crate) newer: Bytes,
 }
 
@@ -82,6 +84,7 @@ impl Dialog {
             ignores_routes: false,
             accepted_refer: None,
             stale_target: None,
+            may_have_other_answer: false,
             newer: Bytes::new(),
         }
     }

@@ -66,7 +66,7 @@ pub struct Engine {
     pub(crate) tier: Tier,
     pub(crate) sites: Sites,
     pub(crate) leases: Leases,
-    pub(crate) acks_without_lease: Vec<(CallKey, Arrival)>,
+    pub(crate) kept_for_lease: Vec<(CallKey, Arrival)>,
     pub(crate) inbox: SiteInbox,
     pub(crate) cache: Cache,
     /// When the cache was last looked through for calls that are overdue.
@@ -109,7 +109,7 @@ impl Engine {
             tier: Tier::new(&config.views, config.limits.tier_patience),
             sites: Sites::new(config.here, config.start),
             leases: Leases::ALL,
-            acks_without_lease: Vec::new(),
+            kept_for_lease: Vec::new(),
             inbox: SiteInbox::default(),
             cache: Cache::new(config.limits.cache_calls_max),
             cache_pruned_at: Instant(0),

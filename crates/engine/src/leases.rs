@@ -1,8 +1,13 @@
 //! Keeps the engine out of the replicated calls that its site has no lease on (decision 79).
 //!
 //! A message that is held back is dropped without a receipt, so its sender or the edge repeats it.
-//! Only an ACK on UDP is kept, because baresip does not send it again. A timer that is held back
-//! stays due, and the replica hands its call out again.
+//! A timer that is held back stays due, and the replica hands its call out again. Three kinds of
+//! message are kept, and are admitted again when the lease returns:
+//!
+//! - An ACK on UDP is kept, because baresip does not send it again.
+//! - A CANCEL is completed and also kept, because the other site may be ringing the callee again.
+//! - The answer to an emergency call is kept until the other site would have acknowledged it. The
+//!   edge gets its receipt, so a later copy is the callee's, and shows that no site has done so.
 
 use std::time::Duration;
 
@@ -15,15 +20,17 @@ use crate::arrival::{Arrival, Kind};
 use crate::cache::Cached;
 use crate::engine::Engine;
 use crate::held::Grant;
+use crate::receipt;
 use crate::step::{self, Start};
 use crate::turn::Turn;
 
 /// After a lapse of this length, the other site has answered each request that it has a copy of.
 const REPLACED_AFTER: Duration = Duration::from_millis(1_500);
-/// An ACK is of no use after this time, in which its 2xx is given up (RFC 3261 §13.3.1.4).
-const ACK_KEPT_FOR: Duration = Duration::from_secs(32);
-/// So many ACKs wait for a lease. Any further one is dropped.
-const ACKS_MAX: usize = 4_096;
+/// A 2xx or its ACK is of no use after this time, in which the 2xx is given up (RFC 3261
+/// §13.3.1.4). A CANCEL is of use for as long as the callee rings.
+const ANSWER_KEPT_FOR: Duration = Duration::from_secs(32);
+/// So many messages wait for a lease. Any further one is dropped.
+const KEPT_MAX: usize = 4_096;
 
 /// In which replicated calls a site may act.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -49,9 +56,9 @@ impl Engine {
         let since = &mut self.config.setting.lease_lost_since;
         *since = leases.is_lost.then(|| since.unwrap_or(now));
         if leases.own {
-            for (key, ack) in std::mem::take(&mut self.acks_without_lease) {
-                if now.since(ack.came_at) < ACK_KEPT_FOR {
-                    self.admit(now, key, ack);
+            for (key, arrival) in std::mem::take(&mut self.kept_for_lease) {
+                if is_cancel(&arrival) || now.since(arrival.came_at) < ANSWER_KEPT_FOR {
+                    self.admit(now, key, arrival);
                 }
             }
         }
@@ -89,24 +96,34 @@ impl Engine {
         if allowed == WithoutLease::Everything {
             return Some(grant);
         }
+        let awaits_answer = allowed == WithoutLease::AnswerOrEnd && !is_takeover;
+        let is_early = lost_since.is_some_and(|since| now.since(since) < REPLACED_AFTER);
         let passes = |arrival: &Arrival| {
-            let is_answer = allowed == WithoutLease::AnswerOrEnd && is_of_answer(arrival);
-            !is_takeover && (is_answer || ends_call(arrival))
+            let is_of_answer = arrival.kind == Kind::Answer && !is_early || arrival.is_reply();
+            awaits_answer && is_of_answer || !is_takeover && ends_call(arrival)
         };
         let held: Vec<Arrival> = turn.arrivals.extract_if(.., |it| !passes(it)).collect();
         self.stats.dropped_homeless += held.len() as u64;
         self.turn_away(&held, &Heard::NotNow);
-        if lost_since.is_some_and(|since| now.since(since) >= REPLACED_AFTER) {
+        if lost_since.is_some() && !is_early {
             // A timeout would end the call (RFC 3261 §12.2.1.2). After a 491 the party tries again,
             // by when the other site has told it of the other edge.
             for arrival in held.iter().filter(|arrival| changes_session(arrival)) {
                 self.refuse(arrival, StatusCode::REQUEST_PENDING);
             }
         }
-        // The edge repeats an ACK that has a mark.
-        let acks = held.into_iter().filter(|it| it.kind == Kind::Ack && it.mark.is_none());
-        let room = ACKS_MAX - self.acks_without_lease.len();
-        self.acks_without_lease.extend(acks.take(room).map(|ack| (key, ack)));
+        for mut arrival in held {
+            if awaits_answer && arrival.kind == Kind::Answer {
+                self.tier.out.extend(receipt::all(std::slice::from_ref(&arrival)));
+                arrival.mark = None;
+                self.keep_for_lease(key, arrival);
+            } else if arrival.kind == Kind::Ack && arrival.mark.is_none() {
+                self.keep_for_lease(key, arrival);
+            }
+        }
+        for cancel in turn.arrivals.iter().filter(|arrival| is_cancel(arrival)) {
+            self.keep_for_lease(key, cancel.clone());
+        }
         turn.inquiry = None;
         // The effects that are resumed were decided under the lease, and an unlock would lose them.
         if turn.arrivals.is_empty() && !(grant.resume && start.is_active()) {
@@ -115,6 +132,16 @@ impl Engine {
         }
         Some(Grant { cause: Cause::Asked { turn: turn.number }, ..grant })
     }
+
+    fn keep_for_lease(&mut self, key: CallKey, arrival: Arrival) {
+        if self.kept_for_lease.len() < KEPT_MAX {
+            self.kept_for_lease.push((key, arrival));
+        }
+    }
+}
+
+fn is_cancel(arrival: &Arrival) -> bool {
+    arrival.request().is_some_and(|it| it.method == Method::Cancel)
 }
 
 fn ends_call(arrival: &Arrival) -> bool {
@@ -124,8 +151,4 @@ fn ends_call(arrival: &Arrival) -> bool {
 fn changes_session(arrival: &Arrival) -> bool {
     arrival.kind == Kind::Request
         && arrival.request().is_some_and(|it| matches!(it.method, Method::Invite | Method::Update))
-}
-
-fn is_of_answer(arrival: &Arrival) -> bool {
-    arrival.kind == Kind::Answer || arrival.is_reply()
 }

@@ -75,7 +75,8 @@ message! {
         ignores_routes: bool = 72,
         accepted_refer: Option<u32> = 73,
         stale_target: Option<Box<StaleTarget>> = 74,
-        newer: Bytes = 75 as Rest,
+        may_have_other_answer: bool = 75,
+        newer: Bytes = 76 as Rest,
     }
 }
 

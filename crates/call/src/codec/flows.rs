@@ -72,6 +72,7 @@ message! {
         until: Option<Instant> = 2,
         edge: SocketAddr = 3,
         first_invite: bytes::Bytes = 4,
+        postponed: u8 = 5,
     }
 }
 

@@ -36,7 +36,7 @@ impl Call {
             if is_calling && !has_leg(LegState::Confirmed) {
                 return WithoutLease::AnswerOrEnd;
             }
-            if is_calling || self.was_just_answered(now, lost_since) {
+            if self.is_completing_answer(now, is_calling, lost_since) {
                 return WithoutLease::Everything;
             }
         }
@@ -48,10 +48,17 @@ impl Call {
         if has_dialog || registers_trunk { WithoutLease::End } else { WithoutLease::Everything }
     }
 
-    /// Whether the call was answered after the loss of the lease, and may still lack its sound.
-    fn was_just_answered(&self, now: Instant, lost_since: Option<Instant>) -> bool {
-        let answered_at = self.crossing.legs.iter().filter_map(|leg| leg.answered_at).max();
-        let Some((answered_at, lost_since)) = answered_at.zip(lost_since) else { return false };
-        answered_at >= lost_since && now.since(answered_at) < ANSWER_COMPLETES_WITHIN
+    /// Whether the call has just been answered, and may still lack its ACK or its sound. The limit
+    /// keeps a site from hanging up for an ACK that the caller has sent to the other site.
+    fn is_completing_answer(
+        &self,
+        now: Instant,
+        awaits_ack: bool,
+        lost_since: Option<Instant>,
+    ) -> bool {
+        let answers = self.crossing.legs.iter().filter_map(|leg| leg.answered_at);
+        let Some(answered_at) = answers.max() else { return awaits_ack };
+        let is_after_loss = lost_since.is_some_and(|since| answered_at >= since);
+        (awaits_ack || is_after_loss) && now.since(answered_at) < ANSWER_COMPLETES_WITHIN
     }
 }

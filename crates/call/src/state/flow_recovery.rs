@@ -60,6 +60,8 @@ pub(crate) struct LostRing {
     pub(crate) until: Option<Instant>,
     /// The INVITE that rings the callee again, once a re-INVITE has taken its place.
     pub(crate) first_invite: bytes::Bytes,
+    /// How often the callee has refused the re-INVITE because it was busy with another one.
+    pub(crate) postponed: u8,
 }
 
 /// The stages of `ua::ring_recovery`, in their order.

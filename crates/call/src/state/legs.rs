@@ -111,6 +111,7 @@ impl Crossing {
                 && let Some(dialog) = self.dialog_mut(leg, fork)
             {
                 dialog.stale_target = None;
+                dialog.may_have_other_answer = false;
             }
         }
     }

@@ -62,6 +62,7 @@ impl Call {
         rest::take_over(&mut self.crossing.applications, env);
         self.crossing.spread_deadlines(env);
         self.await_lost_answers(env);
+        self.suspect_other_answer(env);
         keep_alive::take_over(&mut self.crossing.applications, env);
     }
 }

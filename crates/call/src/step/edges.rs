@@ -39,6 +39,7 @@ pub(super) fn follow(step: &mut Stepper<'_>, input: Input<'_>) {
             None => {}
         }
     }
+    step.call.plan_to_replace_other_answer(&step.env);
     step.call.forget_needless_answers(&step.env);
     if let Some(leg) = step.call.leg_to_retarget(is_nudged, &step.env) {
         step.refresh(leg);

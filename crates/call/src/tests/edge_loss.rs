@@ -1,5 +1,7 @@
 //! An edge is lost while a response or an ACK is on its way there.
 
+use interface::identity::Identity;
+
 use super::*;
 use crate::{FixedEdge, Flow};
 
@@ -42,8 +44,12 @@ fn alice_responds(world: &mut World, request: &Request, status: StatusCode) -> V
     world.input(Input::Response { response, source: alice_at(2) })
 }
 
+fn methods(sent: &[Sent]) -> Vec<Method> {
+    requests(sent).into_iter().map(|request| request.method).collect()
+}
+
 fn has_bye(sent: &[Sent]) -> bool {
-    requests(sent).iter().any(|request| request.method == Method::Bye)
+    methods(sent).contains(&Method::Bye)
 }
 
 #[test]
@@ -129,6 +135,67 @@ fn a_carrier_that_is_slow_to_confirm_its_answer_is_not_hung_up_on() {
     let sent = bob_responds(&mut world, 2, &ok(&reinvite));
     assert_eq!(responses(&sent)[0].status, StatusCode::OK);
     assert!(!has_bye(&world.after(secs(5))));
+}
+
+#[test]
+fn a_carrier_that_is_busy_with_another_reinvite_is_asked_again() {
+    let (mut world, _, reinvite) = with_lost_ring();
+    let mut busy = answer(&reinvite, 500);
+    busy.headers.push(HeaderName::RetryAfter, "3");
+    for _ in 0..2 {
+        assert_eq!(methods(&bob_responds(&mut world, 2, &busy)), [Method::Ack]);
+    }
+    let sent = world.after(secs(1));
+    assert!(!has_bye(&sent));
+    let again = requests(&sent).pop().unwrap();
+    assert_eq!(again.headers.get(&HeaderName::To), reinvite.headers.get(&HeaderName::To));
+    assert_eq!(responses(&bob_responds(&mut world, 2, &ok(&again)))[0].status, StatusCode::OK);
+}
+
+#[test]
+fn a_carrier_that_stays_busy_is_called_again_at_the_number() {
+    let (mut world, invite, mut reinvite) = with_lost_ring();
+    for _ in 0..3 {
+        bob_responds(&mut world, 2, &answer(&reinvite, 491));
+        reinvite = requests(&world.after(secs(1))).pop().unwrap();
+    }
+    assert!(has_bye(&bob_responds(&mut world, 2, &answer(&reinvite, 491))));
+    let sent = requests(&world.after(secs(1)));
+    let again = sent.iter().rfind(|request| request.method == Method::Invite).unwrap();
+    assert_eq!((&again.uri, again.headers.get(&HeaderName::Route)), (&invite.uri, None));
+}
+
+/// Returns a call of that caller which was taken over while it rang, and our 200 to the caller.
+fn answered_after_takeover(caller: &str) -> (World, Response) {
+    let mut world = with_two_edges();
+    let mut request = world.invite();
+    Identity::read(caller.as_bytes()).write(&mut request.headers);
+    let input = Input::Request { request: &request, source: alice_at(2) };
+    let at_bob = requests(&world.input(input)).remove(0);
+    bob_responds(&mut world, 2, &answer(&at_bob, 180));
+    world.input(Input::Resume { is_overdue: false });
+    let at_alice = responses(&bob_responds(&mut world, 2, &ok(&at_bob))).remove(0);
+    (world, at_alice)
+}
+
+#[test]
+fn only_an_emergency_caller_gets_our_sdp_again_after_a_takeover() {
+    for (caller, expected) in [("proven", false), ("proven emergency", true)] {
+        let (mut world, at_alice) = answered_after_takeover(caller);
+        let request = &world.within(Method::Ack, &at_alice);
+        let sent = world.input(Input::Request { request, source: alice_at(2) });
+        assert_eq!(methods(&sent).contains(&Method::Invite), expected, "{caller}");
+    }
+}
+
+#[test]
+fn an_emergency_caller_whose_ack_goes_to_the_other_site_soon_gets_our_sdp_again() {
+    let (mut world, at_alice) = answered_after_takeover("proven emergency");
+    let reinvite = requests(&world.after(Duration::from_millis(500))).pop().unwrap();
+    assert_eq!(reinvite.method, Method::Invite);
+    assert_eq!(reinvite.body, at_alice.body);
+    alice_responds(&mut world, &reinvite, StatusCode::OK);
+    assert_eq!(told(&world.after(secs(60))), "");
 }
 
 #[test]

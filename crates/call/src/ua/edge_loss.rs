@@ -11,6 +11,10 @@
 //! edge has opened does not follow the address, and a BYE that the lost edge had read is not sent
 //! again. The 481 to the re-INVITE then ends the call.
 //!
+//! A site without a lease still answers an emergency call (decision 79). A caller that has got that
+//! 2xx takes ours for its repetition, and so would send its RTP to the wrong relay. The caller of
+//! such a call therefore gets a re-INVITE after a takeover, even if the lost edge has returned.
+//!
 //! Deliberately absent: deadlines, because a record is nudged for as long as its edge is lost; and
 //! proxied calls, whose route set cannot change.
 
@@ -37,6 +41,8 @@ use crate::transaction::{Packet, Unacknowledged};
 const TRIES_MAX: u8 = 3;
 /// A 2xx whose retransmission interval has grown to so many T1 holds up no other leg.
 const OVERDUE_T1: u32 = 4;
+/// The same for a caller that may have another site's 2xx, and so has no sound meanwhile.
+const SOON_OVERDUE_T1: u32 = 2;
 
 impl Call {
     /// Looks for another way to each peer whose edge is lost.
@@ -54,6 +60,36 @@ impl Call {
                     effects.push(Effect::Ask(question.into()));
                 }
                 None => self.note_way(index, lost, env, effects),
+            }
+        }
+    }
+
+    /// Marks the waiting caller of an emergency call that has just been taken over. An edge behind
+    /// a moving address stays silent while it is cut off, so no other answer can pass there.
+    pub(crate) fn suspect_other_answer(&mut self, env: &Env<'_>) {
+        if !env.setting.edges.are_fixed() || !self.crossing.has_emergency_party() {
+            return;
+        }
+        for leg in &mut self.crossing.legs {
+            if leg.side == servlet::Side::Uas && leg.state == LegState::Opening {
+                for dialog in &mut leg.dialogs {
+                    dialog.may_have_other_answer = true;
+                }
+            }
+        }
+    }
+
+    /// Plans the re-INVITE for such a caller, once it has our 2xx and a way leads to it.
+    pub(crate) fn plan_to_replace_other_answer(&mut self, env: &Env<'_>) {
+        for index in 0..self.crossing.legs.len() {
+            let leg = &self.crossing.legs[index];
+            if leg.dialogs[0].may_have_other_answer
+                && leg.state == LegState::Confirmed
+                && self.lost_edge_of(leg, env).is_none()
+                && let Some(flow) = self.flow_of(leg)
+            {
+                let stale = &mut self.crossing.legs[index].dialogs[0].stale_target;
+                stale.get_or_insert_with(|| Box::new(StaleTarget { edge: flow.edge, tries: 0 }));
             }
         }
     }
@@ -104,9 +140,12 @@ impl Call {
         edges.is_lost_to(edge, address.map(|it| it.ip()).or_else(described_from))
     }
 
-    /// Whether the peer of a leg still sends to an edge that it has been asked to leave.
+    /// Whether the peer of a leg still sends to an edge that it has been asked to leave, or to the
+    /// addresses in another site's 2xx.
     fn has_stale_target(&self, leg: &Leg, env: &Env<'_>) -> bool {
-        leg.dialogs[0].stale_target.as_ref().is_some_and(|it| self.is_lost_to(leg, it.edge, env))
+        let dialog = &leg.dialogs[0];
+        let Some(stale) = &dialog.stale_target else { return false };
+        dialog.may_have_other_answer || self.is_lost_to(leg, stale.edge, env)
     }
 
     /// Takes the reply of the registrar, if this is one that such a leg waits for.
@@ -226,7 +265,9 @@ impl Call {
         let server_tx = self.local.server_tx(id)?;
         let answer = server_tx.unacknowledged.as_ref()?;
         let leg = self.crossing.leg(server_tx.leg?)?;
-        let is_overdue = answer.repeat.interval >= env.setting.timers.t1 * OVERDUE_T1;
+        let overdue_t1 =
+            if leg.dialogs[0].may_have_other_answer { SOON_OVERDUE_T1 } else { OVERDUE_T1 };
+        let is_overdue = answer.repeat.interval >= env.setting.timers.t1 * overdue_t1;
         (is_overdue && self.has_stale_target(leg, env)).then(|| answer.clone())
     }
 

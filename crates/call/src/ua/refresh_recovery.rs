@@ -28,7 +28,7 @@ impl Call {
                 let until = Some(env.now + env.setting.timers.t1);
                 let stage = RingStage::Repeating;
                 client_tx.lost_ring =
-                    Some(LostRing { edge, stage, until, first_invite: Bytes::new() });
+                    Some(LostRing { edge, stage, until, first_invite: Bytes::new(), postponed: 0 });
             }
         }
     }

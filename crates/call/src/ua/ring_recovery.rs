@@ -37,6 +37,8 @@ const WAIT_T1: u32 = 2;
 /// For how many T1 the re-INVITE is waited for at a server, or after a provisional response. A
 /// server may have to ask a distant network, and the BYE that follows would end an answered call.
 const SLOW_WAIT_T1: u32 = 8;
+/// How often the re-INVITE is sent anew to a callee that is busy with another one.
+const POSTPONED_MAX: u8 = 3;
 
 /// What the step has to send.
 pub(crate) enum Next {
@@ -117,8 +119,18 @@ impl Local {
         }
         match ring.stage {
             _ if response.status.code() < 300 || client_tx.cancel != Cancel::No => return false,
+            RingStage::Asking if is_busy(response) && ring.postponed < POSTPONED_MAX => {
+                ring.stage = RingStage::Cancelled;
+                ring.until = Some(env.now + env.setting.timers.t1 * WAIT_T1);
+                ring.postponed += 1;
+                if let ClientMachine::Invite(machine) = &mut client_tx.machine {
+                    machine.rest();
+                }
+            }
             RingStage::Repeating | RingStage::Asking => ring.until = now,
             RingStage::Clearing => {}
+            // The callee repeats the refusal for which the question was postponed.
+            RingStage::Cancelled if ring.postponed > 0 => {}
             _ if response.status != StatusCode::REQUEST_TERMINATED => return false,
             RingStage::Cancelling | RingStage::Cancelled => {
                 ring.stage = RingStage::Clearing;
@@ -192,7 +204,8 @@ impl Call {
         let invite = &mut self.local.client_txs[index];
         let ring = invite.lost_ring.as_mut()?;
         ring.until.take_if(|until| *until <= env.now)?;
-        let LostRing { edge, stage, .. } = *ring;
+        let LostRing { edge, stage, postponed, .. } = *ring;
+        let kept_invite = ring.first_invite.clone();
         if invite.cancel != Cancel::No || invite.purpose == Purpose::Ending || !invite.is_pending()
         {
             return None;
@@ -211,10 +224,11 @@ impl Call {
         // The ACK of an INVITE without an offer would have to answer an offer that nobody has seen.
         let has_offer = !kept_request(&invite.request().bytes)?.body.is_empty();
         if stage == RingStage::Cancelled && has_offer && env.setting.phones.second_flow {
-            let first_invite = invite.request().bytes.clone();
+            let first_invite =
+                if postponed > 0 { kept_invite } else { invite.request().bytes.clone() };
             let wait_t1 = if phone_of(leg, env.setting).is_some() { WAIT_T1 } else { SLOW_WAIT_T1 };
             let until = Some(env.now + env.setting.timers.t1 * wait_t1);
-            let ring = LostRing { edge, stage: RingStage::Asking, until, first_invite };
+            let ring = LostRing { edge, stage: RingStage::Asking, until, first_invite, postponed };
             let launch = self.ask_whether_picked_up(index, env, effects)?;
             return Some(Next::Launch(launch, Some(ring)));
         }
@@ -348,5 +362,13 @@ impl Call {
 
 fn waiting(edge: SocketAddr, stage: RingStage, env: &Env<'_>) -> LostRing {
     let until = Some(env.now + env.setting.timers.t1 * WAIT_T1);
-    LostRing { edge, stage, until, first_invite: Bytes::new() }
+    LostRing { edge, stage, until, first_invite: Bytes::new(), postponed: 0 }
+}
+
+/// Whether a callee refuses a re-INVITE only because another one is under way (§14.2). That may be
+/// its own, or one of a site that has answered an emergency call without its lease.
+fn is_busy(response: &Response) -> bool {
+    let has_retry_after = response.headers.get(&HeaderName::RetryAfter).is_some();
+    response.status == StatusCode::REQUEST_PENDING
+        || response.status == StatusCode::SERVER_INTERNAL_ERROR && has_retry_after
 }

@@ -96,6 +96,22 @@ fn a_site_without_a_lease_refuses_a_hold_after_a_while_and_completes_a_bye() {
 }
 
 #[test]
+fn a_cancel_is_completed_without_a_lease_and_admitted_again_when_the_lease_returns() {
+    let (mut site, mut call) = cut_off_with_call();
+    tell(&mut site, Leases::ALL);
+    site.deliver(1, ALICE, call.alice.request("INVITE"));
+    site.sent.clear();
+    tell(&mut site, LOST);
+    site.deliver(1, ALICE, call.alice.cancel());
+    assert!(names(&site.take(ALICE)).contains(&"200".into()));
+
+    tell(&mut site, Leases::ALL);
+    assert_eq!(names(&site.take(ALICE)), ["200"]);
+    tell(&mut site, Leases::ALL);
+    assert!(site.take(ALICE).is_empty());
+}
+
+#[test]
 fn a_new_call_needs_no_lease() {
     let mut site = World::new();
     tell(&mut site, LOST);

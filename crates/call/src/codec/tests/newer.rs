@@ -24,7 +24,7 @@ struct Level {
     inner: &'static [(u32, &'static Level)],
 }
 
-const DIALOG: Level = Level { name: "dialog", last: 74, inner: &[] };
+const DIALOG: Level = Level { name: "dialog", last: 75, inner: &[] };
 const LEG: Level = Level { name: "leg", last: 95, inner: &[(10, &DIALOG)] };
 const APPLICATION: Level = Level { name: "application", last: 6, inner: &[] };
 const SERVING: Level = Level { name: "serving", last: 73, inner: &[] };

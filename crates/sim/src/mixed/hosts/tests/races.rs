@@ -14,12 +14,14 @@ use crate::rng::Rng;
 
 const CONNECTED_BY_SITE_2: &str = "spare1 < site 2: 200 OK | CSeq: 1 INVITE";
 
-/// Call 1 goes from `spare1` to `user1`, whose NAT has another port for each edge. Like all times
-/// here, those of the call are in seconds from the first fault.
+/// Call 1 goes from `spare1` to `user1`, whose NAT has another port for each edge, or from that user
+/// to 112. Like all times here, those of the call are in seconds from the first fault.
 #[derive(Clone, Copy)]
 struct Race {
+    kind: Kind,
     answers_at: f64,
     holds_at: Option<f64>,
+    hangs_up_at: f64,
 }
 
 struct Trace(Vec<String>);
@@ -29,7 +31,7 @@ fn at(seconds: f64) -> Duration {
 }
 
 fn answered_at(answers_at: f64) -> Race {
-    Race { answers_at, holds_at: None }
+    Race { kind: Kind::Inbound, answers_at, holds_at: None, hangs_up_at: 30.0 }
 }
 
 impl Race {
@@ -38,10 +40,10 @@ impl Race {
         let scenario: Scenario = name.parse().unwrap();
         let mut rng = Rng::new(0);
         let mut calls = Vec::new();
-        for (number, ends_at) in [at(-1.0), at(30.0)].into_iter().enumerate() {
+        for (number, ends_at) in [at(-1.0), at(self.hangs_up_at)].into_iter().enumerate() {
             let holds = self.holds_at.iter().map(|seconds| (at(*seconds), 1)).collect();
             let course = Course { begins_at: at(-4.0), ends_at, holds, hangs_up: 0 };
-            calls.push(Call::new(&mut rng, number, Kind::Inbound, scenario.shape, course));
+            calls.push(Call::new(&mut rng, number, self.kind, scenario.shape, course));
         }
         calls[1].talk.lines[1].manner.rings_for = Some(at(self.answers_at) - at(-4.0));
         let net = Net::new(rng, scenario.shape.plan(), None, Some(Default::default()));
@@ -126,6 +128,30 @@ fn a_late_bye_of_the_first_ring_does_not_end_the_second() {
         "user1 > 481 .. BYE",
         CONNECTED_BY_SITE_2,
     ]);
+}
+
+#[test]
+fn only_one_site_connects_an_emergency_call_that_is_answered_as_a_partition_begins() {
+    for name in ["dns/a.hosts.cut@0+2.5", "dns/a.hosts.cut@0+20", "tls-dns/a.hosts.cut@0+20"] {
+        for answers_at in [0.3, 0.5, 0.8, 1.1] {
+            Race { kind: Kind::Emergency, ..answered_at(answers_at) }.under(name).tells(&[
+                "FAULT begins",
+                "no user1 < site 1: 200 OK .. INVITE",
+                "user1 < site 2: 200 OK .. INVITE",
+                "user1 < site 2: INVITE",
+            ]);
+        }
+    }
+}
+
+#[test]
+fn an_emergency_call_keeps_its_sound_if_the_isolated_site_has_just_taken_the_answer() {
+    // The longer cut outlasts the 32 s for which the isolated site waits for an ACK.
+    let race = Race { kind: Kind::Emergency, hangs_up_at: 60.0, ..answered_at(1.0) };
+    let answers_at = race.under("dns/").time_of("#1 carrier1 > 200 OK");
+    for seconds in [2.5, 45.0] {
+        race.under(&format!("dns/a.hosts.cut@{}+{seconds}", answers_at - 0.001));
+    }
 }
 
 #[test]
