@@ -16,6 +16,8 @@ use vocab::{Epoch, HAIRPIN};
 
 /// Ranks have twelve hexadecimal digits for a time.
 const TIME_MAX_MS: u64 = (1 << 48) - 1;
+/// The first digit of the rank of a leg that was ended by BYE before its answer.
+const HIGHEST_UNANSWERED_CLASS: u8 = 5;
 
 /// The events of a step that was stored in this epoch.
 #[must_use]
@@ -106,9 +108,13 @@ fn rank_of_end(end: &End, epoch: Epoch, at_ms: u64) -> String {
     // A caller that answers the challenge of a next hop takes the same leg up again.
     let is_challenge = matches!(end.why, EndReason::Failed(it) if matches!(it.code(), 401 | 407));
     let is_decided = !matches!(end.why, EndReason::Expired | EndReason::Lost) && !is_challenge;
-    let class = 4 * u8::from(is_decided)
-        + 2 * u8::from(end.times.answered_ms.is_some())
-        + u8::from(end.why == EndReason::Bye);
+    let is_answered = end.times.answered_ms.is_some();
+    let mut class =
+        4 * u8::from(is_decided) + 2 * u8::from(is_answered) + u8::from(end.why == EndReason::Bye);
+    // The carrier charges for this leg, even if an isolated site has cancelled it in its own copy.
+    if is_answered && end.bill.as_ref().is_some_and(|bill| bill.rang_at_takeover) {
+        class = class.max(HIGHEST_UNANSWERED_CLASS);
+    }
     if end.by == OUTAGE {
         return format!("{class}{:020x}{at_ms:012x}", 0);
     }
@@ -230,7 +236,7 @@ fn ended(end: &End, events: &Events) -> Ended {
 }
 
 fn trunk_leg(end: &End, bill: &Bill, events: &Events) -> TrunkLeg {
-    let Bill { is_inbound, trunk, from, to, payer, call_id, is_emergency } = bill.clone();
+    let Bill { is_inbound, trunk, from, to, payer, call_id, is_emergency, .. } = bill.clone();
     TrunkLeg {
         end: ended(end, events),
         direction: if is_inbound { Direction::In } else { Direction::Out },

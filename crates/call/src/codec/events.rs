@@ -114,6 +114,7 @@ message! {
         payer: String = 5,
         call_id: String = 6,
         is_emergency: bool = 7,
+        rang_at_takeover: bool = 8,
     }
 }
 

@@ -179,6 +179,8 @@ pub struct Bill {
     pub call_id: String,
     /// It is an emergency call.
     pub is_emergency: bool,
+    /// This outgoing leg was taken over before its answer, so the old site may not know of one.
+    pub rang_at_takeover: bool,
 }
 
 impl Event {

@@ -68,6 +68,7 @@ impl Crossing {
                 payer: user.unwrap_or_else(|| self.tenant.clone()),
                 call_id: callee.call_id.clone(),
                 is_emergency: paid.is_some_and(|paid| paid.is_emergency),
+                rang_at_takeover: false,
             }));
         }
         self.note_begun(entry, Event::Attempt(Box::new(callee)), env.now);

@@ -110,6 +110,17 @@ impl Journal {
         }
     }
 
+    /// Marks the bills of the outgoing legs that a takeover finds unanswered.
+    pub(crate) fn note_takeover(&mut self) {
+        for entry in &mut self.entries {
+            if entry.times.answered_ms.is_none()
+                && let Some(bill) = &mut entry.bill
+            {
+                bill.rang_at_takeover = !bill.is_inbound;
+            }
+        }
+    }
+
     /// Names who has ended the legs whose events follow the first `noted` of this step.
     pub(crate) fn blame(&mut self, noted: usize, by: &str) {
         for event in &mut self.fresh[noted..] {

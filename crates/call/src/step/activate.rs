@@ -58,6 +58,7 @@ impl Call {
         self.local.is_unheard = true;
         self.step_over(env.setting);
         self.adopt_legs(env.setting);
+        self.crossing.journal.note_takeover();
         self.local.doubt_rseqs();
         rest::take_over(&mut self.crossing.applications, env);
         self.crossing.spread_deadlines(env);

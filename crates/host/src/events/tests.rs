@@ -44,6 +44,25 @@ fn an_estimate_gives_way_to_a_later_one_and_to_every_real_end() {
 }
 
 #[test]
+fn an_answer_after_a_takeover_outranks_a_cancel_at_the_old_site_but_not_its_real_end() {
+    let rank = |why, answered_ms, rang_at_takeover, start| {
+        let times = Times { answered_ms, ..Times::default() };
+        let bill = Some(Box::new(Bill { rang_at_takeover, ..Bill::default() }));
+        let end = End { leg: 3, why, reason: None, by: "rehome".into(), times, bill };
+        rank_of_end(&end, Epoch::of_start(SiteId(1), start), 1_000)
+    };
+    let rising = [
+        rank(EndReason::Lost, None, true, 2),
+        rank(EndReason::Lost, Some(0), false, 2),
+        rank(EndReason::Cancelled, None, false, 1),
+        rank(EndReason::Bye, None, false, 1),
+        rank(EndReason::Lost, Some(0), true, 2),
+        rank(EndReason::Ended, Some(0), false, 1),
+    ];
+    assert!(rising.is_sorted_by(|low, high| low < high), "{rising:?}");
+}
+
+#[test]
 fn a_trunk_leg_is_one_flat_object_that_reads_back() {
     let event = leg(EndReason::Lost, OUTAGE, 50, 1);
     let json = serde_json::to_value(&event).unwrap();

@@ -57,6 +57,7 @@ impl Call {
         let is_inbound = leg.side == Side::Uas;
         let user = if is_inbound { None } else { self.payer_of(leg) };
         Some(Bill {
+            rang_at_takeover: false,
             is_inbound,
             trunk: leg.trunk.clone(),
             from: party(if is_inbound { &leg.remote } else { &leg.local })?,

@@ -146,6 +146,7 @@ impl Crossing {
                 payer: self.tenant.clone(),
                 call_id: caller.call_id.clone(),
                 is_emergency: caller.is_emergency,
+                rang_at_takeover: false,
             })
         });
         let entry = Entry { leg, bill, ..Entry::default() };
