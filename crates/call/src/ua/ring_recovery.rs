@@ -76,24 +76,13 @@ impl Local {
         if !env.setting.edges.are_fixed() && !recovers || is_unreached(response) {
             return false;
         }
+        if !self.client_txs[index].is_invite() {
+            self.note_cancel_or_bye_response(index, response, env);
+            return false;
+        }
         let client_tx = &mut self.client_txs[index];
         let now = Some(env.now);
         let had_response = client_tx.is_ringing();
-        if !client_tx.is_invite() {
-            let leg = client_tx.leg;
-            let method = client_tx.method().clone();
-            let is_answered = client_tx.is_pending() && response.status.is_final();
-            let of_leg = self.client_txs.iter_mut().filter(|it| is_answered && it.leg == leg);
-            for ring in of_leg.filter_map(|it| it.lost_ring.as_mut()) {
-                if ring.stage == RingStage::Cancelling && method == Method::Cancel {
-                    ring.stage = RingStage::Cancelled;
-                    ring.until = now;
-                } else if ring.stage == RingStage::Clearing && method == Method::Bye {
-                    ring.until = now;
-                }
-            }
-            return false;
-        }
         // A callee that has the INVITE from the lost edge takes its copy for a loop (§8.2.2.2).
         if response.status.code() != 482 {
             client_tx.lost_ring.take_if(|ring| ring.stage == RingStage::Repeating);
@@ -142,6 +131,25 @@ impl Local {
             effects.send(Packet { to: to.clone(), bytes });
         }
         true
+    }
+
+    /// Makes the next stage due when the CANCEL or the BYE of a recovery has its final response.
+    fn note_cancel_or_bye_response(&mut self, index: usize, response: &Response, env: &Env<'_>) {
+        let client_tx = &self.client_txs[index];
+        if !client_tx.is_pending() || !response.status.is_final() {
+            return;
+        }
+        let leg = client_tx.leg;
+        let method = client_tx.method().clone();
+        let of_leg = self.client_txs.iter_mut().filter(|it| it.leg == leg);
+        for ring in of_leg.filter_map(|it| it.lost_ring.as_mut()) {
+            if ring.stage == RingStage::Cancelling && method == Method::Cancel {
+                ring.stage = RingStage::Cancelled;
+                ring.until = Some(env.now);
+            } else if ring.stage == RingStage::Clearing && method == Method::Bye {
+                ring.until = Some(env.now);
+            }
+        }
     }
 }
 

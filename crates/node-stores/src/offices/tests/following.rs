@@ -3,7 +3,7 @@
 use super::*;
 
 impl Host {
-    /// Puts a tenant as the admin API does with `propose`, and returns its stored fields and the warnings.
+    /// Puts a tenant as the API does with `propose`, and returns its fields and the warnings.
     fn put_tenant(&mut self, domain: &str, fields: Value) -> (Fields, Vec<String>) {
         let mut fields = serde_json::from_value(fields).unwrap();
         let warnings = self.offices.propose_tenant(domain, &mut fields);

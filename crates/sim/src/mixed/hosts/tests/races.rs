@@ -14,8 +14,8 @@ use crate::rng::Rng;
 
 const CONNECTED_BY_SITE_2: &str = "spare1 < site 2: 200 OK | CSeq: 1 INVITE";
 
-/// Call 1 goes from `spare1` to `user1`, whose NAT has another port for each edge, or from that user
-/// to 112. Like all times here, those of the call are in seconds from the first fault.
+/// Call 1 goes from `spare1` to `user1`, whose NAT has another port for each edge, or from that
+/// user to 112. Like all times here, those of the call are in seconds from the first fault.
 #[derive(Clone, Copy)]
 struct Race {
     kind: Kind,
