@@ -6,8 +6,9 @@
 //!
 //! - An ACK on UDP is kept, because baresip does not send it again.
 //! - A CANCEL is completed and also kept, because the other site may be ringing the callee again.
-//! - The answer to an emergency call is kept until the other site would have acknowledged it. The
-//!   edge gets its receipt, so a later copy is the callee's, and shows that no site has done so.
+//! - A 2xx to an emergency call is kept if it comes in the first 1.5 s without the lease. The edge
+//!   gets a receipt, and stops repeating it. So a later copy comes from the callee, and shows that
+//!   no other site has acknowledged the 2xx. That copy is processed without the lease.
 
 use std::time::Duration;
 

@@ -179,7 +179,7 @@ pub struct Bill {
     pub call_id: String,
     /// It is an emergency call.
     pub is_emergency: bool,
-    /// This outgoing leg was taken over before its answer, so the old site may not know of one.
+    /// This outgoing leg was still unanswered at a takeover, so the old site may miss its answer.
     pub rang_at_takeover: bool,
 }
 

@@ -41,7 +41,8 @@ use crate::transaction::{Packet, Unacknowledged};
 const TRIES_MAX: u8 = 3;
 /// A 2xx whose retransmission interval has grown to so many T1 holds up no other leg.
 const OVERDUE_T1: u32 = 4;
-/// The same for a caller that may have another site's 2xx, and so has no sound meanwhile.
+/// The ACK of an emergency caller that may have another site's 2xx is presumed already at this
+/// retransmission interval, in T1. That caller has no sound until our re-INVITE follows.
 const SOON_OVERDUE_T1: u32 = 2;
 
 impl Call {
